@@ -264,6 +264,38 @@ import Testing
         }
     }
 
+    @Test func newerMetadataWaitsWhileCaddyRenewsTheCertificate() async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            let storages = ["renewing", "waiting"].map { CaddyStorage(directory: "\(directory)/\($0)") }
+            for (index, storage) in storages.enumerated() {
+                let texts = ["shop.org.crt": "x", "shop.org.key": "x", "shop.org.json": "\(index)"]
+                try storage.write(SharedFiles(written: WallClock.nanoseconds(), texts: texts), to: Self.host)
+            }
+            let nodes = storages.map {
+                SharedCertificates(
+                    storage: $0,
+                    store: store,
+                    keys: { [key] },
+                    nodes: { ["n"] },
+                    logger: Logger(label: "test")
+                )
+            }
+            _ = await nodes[1].synchronize()
+            let locks = "\(directory)/renewing/locks"
+            storages[0].lock("shop.org", now: 0)
+            try TemporaryDirectory.write("{}".utf8, to: "\(locks)/issue_cert_shop.org.lock")
+            for metadata in ["0", "1"] {
+                _ = await nodes[0].synchronize()
+                #expect(storages[0].read(Self.host)?.texts["shop.org.json"] == metadata)
+                TemporaryDirectory.remove(locks)
+            }
+            await database.close()
+        }
+    }
+
     @Test func aRehearsalKeepsCaddyFromOrdering() async throws {
         let key = try #require(GossipKey(Array(0..<16)))
         try await TemporaryDirectory.with { directory in

@@ -510,9 +510,10 @@ package actor NodeProxy {
             )
             // Fetch the other nodes' certificates and orders first.
             await certificates.shared.prepare()
-            await certificates.plan(for: routes)
             // A file that the settings refer to may have changed since they were last validated.
             await checkAgain()
+            // This comes last, because its locks expire.
+            await certificates.plan(for: routes)
             try process.start(
                 caddy,
                 configuration: configuration(version: caddy.version, ports: ports),

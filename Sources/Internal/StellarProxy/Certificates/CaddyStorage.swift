@@ -89,32 +89,42 @@ package struct CaddyStorage: Sendable {
     }
 
     /// Replaces the files of a place, so that Caddy never sees a mix of old and new files.
-    package func write(_ files: SharedFiles, to place: SharedStoragePath) throws {
+    ///
+    /// - Parameter isWanted: Asked at the last moment, because Caddy may change the files while the new ones are written.
+    package func write(_ files: SharedFiles, to place: SharedStoragePath, if isWanted: () -> Bool = { true }) throws {
         guard files.texts.keys.allSatisfy(SharedStoragePath.isName) else { return }
-        try modify { try Self.write(files, to: place, in: $0) }
-    }
-
-    private static func write(_ files: SharedFiles, to place: SharedStoragePath, in directory: String) throws {
-        let parent = "\(directory)/" + place.path.pathParts.dropLast().joined(separator: "/")
-        let name = place.path.pathParts.last ?? ""
+        let parent = place.path.pathParts.dropLast().joined(separator: "/")
         // Hidden directories are never shared.
         let (new, old) = ("\(parent)/.new", "\(parent)/.old")
-        try Disk.makeDirectory(parent, mode: 0o700)
-        for folder in [new, old] { try Disk.removeDirectory(folder) }
-        try Disk.makeDirectory(new, mode: 0o700)
+        func removeLeftovers(in directory: String) throws {
+            for folder in [new, old] { try Disk.removeDirectory("\(directory)/\(folder)") }
+        }
+        try modify { directory in
+            try Disk.makeDirectory("\(directory)/\(parent)", mode: 0o700)
+            try removeLeftovers(in: directory)
+            try Self.write(files, into: "\(directory)/\(new)")
+        }
+        guard isWanted() else { return try modify(removeLeftovers) }
+        try modify { directory in
+            let target = "\(directory)/\(place.path)"
+            if place.kind == .challenge {
+                rename("\(directory)/\(new)/\(place.name)", target)
+            } else {
+                rename(target, "\(directory)/\(old)")
+                guard rename("\(directory)/\(new)", target) == 0 else { throw Disk.failure("write", target) }
+            }
+            try removeLeftovers(in: directory)
+        }
+    }
+
+    private static func write(_ files: SharedFiles, into folder: String) throws {
+        try Disk.makeDirectory(folder, mode: 0o700)
+        let (seconds, rest) = files.written.quotientAndRemainder(dividingBy: 1_000_000_000)
+        let date = timespec(tv_sec: Int(seconds), tv_nsec: Int(max(rest, 0)))
         for (name, text) in files.texts {
-            try Disk.replace("\(new)/\(name)", with: text, mode: 0o600)
-            let (seconds, rest) = files.written.quotientAndRemainder(dividingBy: 1_000_000_000)
-            let date = timespec(tv_sec: Int(seconds), tv_nsec: Int(max(rest, 0)))
-            utimensat(AT_FDCWD, "\(new)/\(name)", [date, date], 0)
+            try Disk.replace("\(folder)/\(name)", with: text, mode: 0o600)
+            utimensat(AT_FDCWD, "\(folder)/\(name)", [date, date], 0)
         }
-        if place.kind == .challenge {
-            rename("\(new)/\(name)", "\(parent)/\(name)")
-        } else {
-            rename("\(parent)/\(name)", old)
-            guard rename(new, "\(parent)/\(name)") == 0 else { throw Disk.failure("write", "\(parent)/\(name)") }
-        }
-        for folder in [new, old] { try Disk.removeDirectory(folder) }
     }
 
     /// Removes an ACME challenge file.
@@ -151,12 +161,14 @@ package struct CaddyStorage: Sendable {
     /// seconds.
     private func lockFile(_ host: String) -> String { "locks/issue_cert_\(host).lock" }
 
+    /// Whether Caddy holds the lock. It does until it has saved the certificate.
+    func isOrdering(_ host: String) -> Bool { text(of: lockFile(host))?.contains(Self.holder) == false }
+
     /// Makes Caddy wait instead of ordering a certificate for a host name. Call this again within ten seconds to keep
     /// the lock.
     func lock(_ host: String, now: Int64) {
+        guard !isOrdering(host) else { return }
         let (file, date) = (lockFile(host), WallClock.rfc3339(now))
-        // Leave Caddy's own lock alone, because its order is in progress.
-        if let text = text(of: file), !text.contains(Self.holder) { return }
         let text = #"{"created":"\#(date)","updated":"\#(date)",\#(Self.holder)}"#
         try? modify { directory in
             try Disk.makeDirectory("\(directory)/locks", mode: 0o700)

@@ -129,7 +129,11 @@ package actor SharedCertificates {
             case .take(let place):
                 if place.kind == .authority, here[place] != nil, keepsAuthority { continue }
                 guard let files = files(of: place, keys) else { continue }
-                try storage.write(files, to: place)
+                try storage.write(files, to: place) {
+                    // Only the metadata is newer. It must not bring back a certificate that Caddy is renewing, or has just renewed.
+                    guard place.kind == .certificate, let date = here[place] else { return true }
+                    return !storage.isOrdering(place.name) && storage.date(of: place) == date
+                }
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
                 if here[place] != nil { hasNewAuthority = true }

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarState
 
 /// A set of files from Caddy's storage that all nodes share. They are only useful together, so they are stored as one
@@ -28,6 +29,9 @@ package struct SharedStoragePath: Sendable, Hashable, Comparable {
     /// The relative path, which is also the store key:
     /// `certificates/acme-v02.api.letsencrypt.org-directory/www.example.org`.
     package let path: String
+
+    /// The last component of the path. For a certificate, it is the host name.
+    var name: String { path.pathParts.last ?? "" }
 
     package static let authority = "pki/authorities/local"
 
