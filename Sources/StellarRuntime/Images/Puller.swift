@@ -126,6 +126,10 @@ struct Puller: Sendable {
                 from: { offset, sink in
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
                     order.rest(number)
+                    // containerd needs no bytes for a blob that is in another namespace, or that awaits garbage collection.
+                    if offset == descriptor.size, reference.isPushed, !isTrusted {
+                        return try await verify(descriptor, at: source)
+                    }
                     if kind == .layer, offset == 0, !hasReadDelta,
                         try await readDelta(descriptor, over: base, from: source, sink)
                     {
@@ -168,7 +172,7 @@ struct Puller: Sendable {
         try await store.runtime.hasBlob(descriptor.digest, for: isTrusted ? nil : reference.domain)
     }
 
-    /// Makes a source prove that it has a blob that this node holds only for other apps.
+    /// Makes a source prove that it has a blob that this node holds only for other apps or programs.
     private func verify(_ descriptor: Descriptor, at source: (any ContentSource)?) async throws {
         guard let source else { throw ImageError.notOnAnyNode(reference) }
         var hasher: ContentHasher? = ContentHasher(descriptor.digest.algorithm)

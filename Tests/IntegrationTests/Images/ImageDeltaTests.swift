@@ -49,7 +49,7 @@ struct ImageDeltaTests {
         let same = try await push("plain")
         #expect(same.layer != first.layer && same.digest == first.digest)
 
-        for node in cluster.nodes { _ = try await node.ctr("content", "rm", first.layer) }
+        for node in cluster.nodes { try await node.removeBlob(first.layer) }
         let repaired = try await push("repaired")
         #expect(repaired.digest != first.digest)
 
@@ -118,6 +118,34 @@ struct ImageDeltaTests {
         }
     }
 
+    /// containerd shares blobs between its namespaces, such as Stellar's and Docker's.
+    @Test func aDigestDoesNotGiveALoginAnotherProgramsLayer() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await laptop.logIn(through: node, apps: "shop")
+            let image = try await image(version: 1, in: cluster)
+            let layer = image.layout.path(of: image.layers[0])
+            let ctr = "ctr -a \(try #require(node.containerd).address) -n moby"
+            try await ChildProcess.check(
+                "sh",
+                [
+                    "-ec",
+                    """
+                    \(ctr) content ingest --expected-digest \(image.layers[0]) layer < \(layer)
+                    cp \(layer) \(layer).real; head -c $(stat -c %s \(layer)) /dev/zero > \(layer).zero
+                    mv \(layer).zero \(layer)
+                    """,
+                ]
+            )
+            let push = "sctl images push \(image.layout.directory) --name web --app shop"
+            let forged = try await laptop.asUser(push)
+            #expect(forged.status != 0 && forged.errors.contains("is corrupt"), "\(forged)")
+            try await ChildProcess.check("mv", ["\(layer).real", layer])
+            try await expectValue(pushed(by: push, on: laptop).transferred) { $0 > Self.size }
+        }
+    }
+
     @Test(
         .tags(.needsNewest),
         .requires(.buildah, .podman),
@@ -172,7 +200,7 @@ struct ImageDeltaTests {
                 let renamed = try await push(after: "echo more >> site/data; \(rebuild)", suffix: "-renamed")
                 #expect(Self.delta.contains(renamed.transferred), "\(name)")
                 // The cluster lists a layer that it has lost.
-                _ = try await node.ctr("content", "rm", parts[1])
+                try await node.removeBlob(parts[1])
                 try await expectValue(push(after: "true").transferred) { $0 > Self.size }
             }
             try await check("buildah", name: "buildah")

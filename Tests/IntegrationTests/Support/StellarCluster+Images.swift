@@ -43,6 +43,14 @@ extension StellarCluster.Node {
         "\(directory)/containerd/root/io.containerd.content.v1.content/blobs/sha256/\(digest.dropFirst("sha256:".count))"
     }
 
+    /// Removes a blob, and waits for containerd's garbage collector. Until it runs, containerd can restore the blob.
+    func removeBlob(_ digest: String) async throws {
+        _ = try await ctr("content", "rm", digest)
+        try await eventually("\(digest) is gone") {
+            try await ChildProcess.run("test", ["-e", path(ofBlob: digest)]).status != 0
+        }
+    }
+
     /// Runs a shell command as a user who has logged in on this host.
     func asUser(_ script: String) async throws -> ChildProcess.Result {
         let path = BuiltProduct.path("sctl").dropLast("/sctl".count)
