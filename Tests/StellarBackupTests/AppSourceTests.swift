@@ -1,13 +1,14 @@
 import StellarCore
 import StellarState
 import StellarStore
+import StellarTestKit
 import Testing
 
 @testable import StellarBackup
 
 struct AppSourceTests {
     /// Combines backups, newest first, that have these volumes. A volume's snapshot is named after its backup.
-    private func source(_ backups: [String]...) throws -> AppSource {
+    private func source(_ backups: [String]..., isDeploying: Bool = false) throws -> AppSource {
         let app = try AppFile.parse(
             """
             {"name": "shop", "services": [
@@ -19,6 +20,10 @@ struct AppSourceTests {
         )
         var desired = DesiredApp(app: app, assignment: try Placement.assign(app, to: [Node(id: "a")]), createdAt: 1)
         let claims = desired.claimNewVolumes(includingDeleted: true) { _ in nil }.map { $0.next(on: "a") }
+        if isDeploying {
+            desired.rollout = Rollout(former: [.init(app: app, images: [:])])
+            desired.rollout?.state = .paused
+        }
         let changes =
             [Tables.apps.put(desired, at: "shop"), Tables.confirmed.put(desired, at: "shop")] + claims.map(\.write)
         let state = ClusterState(entries: changes.map { StoreEntry($0.key, $0.value, stamp: .zero, origin: "a") })
@@ -47,6 +52,12 @@ struct AppSourceTests {
             source.manifest.volumes.map { "\($0.status.volume) \($0.snapshot)" } == ["shop.data b1", "shop.uploads b2"]
         )
         #expect(source.backup.id == "b1" && source.warnings.last?.hasSuffix("--at b2") == true && source.loss == nil)
+    }
+
+    @Test func aRestoreSaysThatItDropsAnUnfinishedDeploy() throws {
+        try expectNil(source(["data", "uploads"]).unfinishedDeploy)
+        let warning = try source(["data", "uploads"], isDeploying: true).unfinishedDeploy
+        #expect(warning?.hasSuffix("gets its previous version") == true)
     }
 
     @Test func aVolumeThatNoBackupHasStopsOnlyTheServicesThatNeedIt() throws {

@@ -274,6 +274,18 @@ import Testing
         #expect(desired.isStuckOnMigratedData == (progress == "replaced"))
     }
 
+    @Test(arguments: [true, false])
+    func aDeployResumesIfItHasUpgradedTheDatabase(hasData: Bool) throws {
+        var desired = try shop(hasData ? #""volumes": ["data:/data"]"# : #""replicas": 1"#, #""job": {}"#)
+        var old = Rollout.OldRevision(app: desired.app, images: [:])
+        old.app.services[0].image = "docker.io/library/old:latest"
+        desired.rollout = Rollout(former: [old])
+        desired.rollout?.stages["s1"] = .init(isNew: false, steps: [0])
+        let plan = try restore(desired)
+        #expect(plan.definition?.app.services[0].image.contains("old") == !hasData)
+        #expect(plan.reruns == (hasData ? ["s1"] : []))
+    }
+
     @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {
         let desired = try shop(#""mounts": [{"type": "bind", "source": "/etc/x", "destination": "/x"}]"#)
         let warnings = try restore(desired, as: "copy").warnings.joined()

@@ -172,7 +172,7 @@ struct RestorePlan: Sendable {
             desired.assignment = old.assignment
         }
         desired.keepReplicaCounts(of: current, loading: dumped)
-        reruns = old.servicesAwaitingFirstSteps
+        reruns = old.servicesAwaitingSteps
         for service in finished.sorted() { skipFinished(service, in: &desired) }
         desired.removeIdleReplicas()
         let slots = desired.assignment.entries.map(\.slot.service)
@@ -222,7 +222,7 @@ struct RestorePlan: Sendable {
             let startsEmpty = written.contains { id in
                 !covered.contains(id) && !desired.app.services(using: id).contains { dumped.contains($0.name) }
             }
-            if startsEmpty || old.servicesAwaitingFirstSteps.contains(service.name) {
+            if startsEmpty || old.servicesAwaitingSteps.contains(service.name) {
                 reruns.insert(service.name)
             } else if saved.finished.contains(service.name) {
                 skipFinished(service.name, in: &desired)
@@ -377,28 +377,31 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
-    /// Whether the previous version may be unable to read the data, because the deploy has migrated it or has replaced all of a
-    /// service's old replicas.
-    var hasOutgrownPreviousVersion: Bool {
+    /// Whether a deploy's new code may have changed the data, so that the previous version cannot read it.
+    var dataMayNeedNewVersion: Bool {
         guard let rollout else { return false }
-        if rollout.migrated != nil { return true }
-        return !hasPendingSteps
-            && pinned.services.contains { service in
-                service.job == nil && service.update.onFailure != .rollback && hasNewCode(service)
-                    && !rollout.isChanging(service.name) && !rollout.absentServices.contains(service.name)
+        return rollout.migrated != nil
+            || pinned.services.contains { service in
+                let isReplaced =
+                    service.job == nil && rollout.stages[service.name] == nil && !rollout.isChanging(service.name)
+                    && !rollout.absentServices.contains(service.name)
+                // Before the migrations, a service such as a database can have changed only its own data.
+                return isReplaced
+                    && (hasPendingSteps
+                        ? upgradesOwnData(service) : service.update.onFailure != .rollback && hasNewCode(service))
             }
     }
 
     /// The previous version, if a deploy is paused or has yet to run its migrations, and the data still fits that version.
     var earlierRevisionToRestore: Rollout.OldRevision? {
-        guard let rollout, canRollBack, !hasOutgrownPreviousVersion, rollout.state == .paused || hasPendingSteps
+        guard let rollout, canRollBack, !dataMayNeedNewVersion, rollout.state == .paused || hasPendingSteps
         else { return nil }
         return rollout.former[0]
     }
 
-    /// The services whose jobs or `pre_start` steps have yet to succeed in the app's first deploy.
-    var servicesAwaitingFirstSteps: Set<String> {
-        guard let rollout, rollout.isFirstDeploy else { return [] }
+    /// The services whose jobs or `pre_start` steps have yet to succeed for the version that a restore brings back.
+    var servicesAwaitingSteps: Set<String> {
+        guard let rollout, earlierRevisionToRestore == nil else { return [] }
         return Set(rollout.stages.filter { !$0.value.steps.isEmpty }.keys)
     }
 

@@ -195,7 +195,7 @@ extension BackupSession {
             // An interrupted attempt has left the app without its rollout, host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
-            if files == nil || !settings.servicesAwaitingFirstSteps.isEmpty {
+            if files == nil || settings.rollout?.isFirstDeploy == true && settings.hasPendingSteps {
                 try plan.add(
                     files == nil ? manifest.dumps(thatFill: volume) : [],
                     to: settings,
@@ -308,7 +308,7 @@ extension DesiredApp {
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
     var isStuckOnMigratedData: Bool {
         guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
-        return hasOutgrownPreviousVersion || hasFailedRollback
+        return dataMayNeedNewVersion || hasFailedRollback
     }
 
     /// Tells the user how to get the state before the last deploy.

@@ -1,5 +1,5 @@
-import StellarCore
-import StellarState
+package import StellarCore
+package import StellarState
 import StellarStore
 
 /// Decides whether a failed deploy may be rolled back without asking.
@@ -160,7 +160,7 @@ extension DesiredApp {
     }
 
     /// Whether a service gets new code, and has data of its own that is not declared safe to downgrade.
-    func upgradesOwnData(_ service: Service) -> Bool {
+    package func upgradesOwnData(_ service: Service) -> Bool {
         (service.volumes.contains { !$0.readOnly } || !service.writableFolders.isEmpty)
             && service.update.onFailure != .rollback && hasNewCode(service)
     }
