@@ -60,8 +60,9 @@ actor JobRunner {
             let planner = await planner(app, agent)
         else { return }
         for job in planner.jobs where planner.desired.rollout?.stages[job.service] == nil {
-            // An earlier failure is not the deploy's.
             let status = planner.status(of: job)
+            // The driver has reported a failure of this deploy, and an earlier one is not the deploy's.
+            guard status.state != .failed else { continue }
             progress(
                 SlotProgress(id: job, state: status.state == .running ? .running : .stopped, message: status.reason)
             )

@@ -37,8 +37,7 @@ struct RunSupervisor {
         do {
             while run.state == .running {
                 if let start = run.attemptStartedAt {
-                    let failure = try await attempt(startedAt: start)
-                    try await finishAttempt(failure: failure)
+                    try await finishAttempt(with: attempt(startedAt: start))
                 } else {
                     try await waitToRetry()
                 }
@@ -48,46 +47,47 @@ struct RunSupervisor {
         }
     }
 
+    private enum Outcome: Equatable {
+        case succeeded
+        case failed(String)
+        case cancelled(because: String)
+    }
+
     /// Starts the current attempt unless it has started already, and waits for its end.
-    ///
-    /// - Returns: why the attempt failed; nil if it succeeded.
-    private mutating func attempt(startedAt: Int64) async throws -> String? {
+    private func attempt(startedAt: Int64) async throws -> Outcome {
         let limit = Duration.seconds(max(run.timeoutSeconds, 0))
         let elapsed = Duration.seconds(agent.clock.unixSeconds) - .seconds(startedAt)
         let deadline = agent.clock.now + min(limit - min(max(elapsed, .zero), limit), .seconds(30 * 86_400))
         var container = try await observe()
         if container == nil || container?.task?.status == .created {
-            guard let spec else {
-                run.wasCancelled = true
-                return "was cancelled, because the app changed"
-            }
+            guard let spec else { return .cancelled(because: "the app changed") }
             do {
                 if container != nil { try await removeContainer() }
                 try await start(spec)
             } catch {
                 try Task.checkCancellation()
-                return "could not start: \(StellarError(of: error).message)"
+                return .failed("could not start: \(StellarError(of: error).message)")
             }
             container = try await observe()
         }
         while let task = container?.task {
             if task.status == .stopped {
-                return task.exitStatus == 0 ? nil : "exited \(agent.runner.describe(task.exitStatus, run.container))"
+                guard task.exitStatus != 0 else { return .succeeded }
+                return .failed("exited \(agent.runner.describe(task.exitStatus, run.container))")
             }
             if isCancelled || agent.clock.now >= deadline {
-                if isCancelled { run.wasCancelled = true }
-                let reason =
-                    run.wasCancelled == true
-                    ? "was cancelled, because the service was stopped or deleted"
-                    : "did not finish within its timeout of \(GoDuration.format(limit))"
+                let outcome: Outcome =
+                    isCancelled
+                    ? .cancelled(because: "the service was stopped or deleted")
+                    : .failed("did not finish within its timeout of \(GoDuration.format(limit))")
                 try? await agent.runner.stop(run.container, grace: container?.grace ?? Service.defaultStopGracePeriod)
-                return reason
+                return outcome
             }
             alarm.set(min(deadline, agent.clock.now + Self.period))
             await alarm.wait()
             container = try await observe()
         }
-        return "was interrupted by a restart of node \(run.node)"
+        return .failed("was interrupted by a restart of node \(run.node)")
     }
 
     private func observe() async throws -> ObservedContainer? {
@@ -107,13 +107,22 @@ struct RunSupervisor {
         }
     }
 
-    private mutating func finishAttempt(failure: String?) async throws {
+    private mutating func finishAttempt(with outcome: Outcome) async throws {
         try await agent.clock.sleep(for: SlotRunner.logDelay)
         let now = agent.clock.unixMilliseconds
         run.output = await agent.runner.files.lastLines(run.container, count: SlotFailure.logLines, since: now)
-        run.reason = failure ?? ""
+        (run.reason, run.wasCancelled) =
+            switch outcome {
+            case .succeeded: ("", nil)
+            case .failed(let reason): (reason, nil)
+            case .cancelled(let cause): ("was cancelled, because \(cause)", true)
+            }
         run.attemptStartedAt = nil
-        if failure == nil || run.attempt > spec?.job?.retries ?? 0 { finish(failure == nil ? .succeeded : .failed) }
+        if outcome == .succeeded {
+            finish(.succeeded)
+        } else if run.attempt > spec?.job?.retries ?? 0 {
+            finish(.failed)
+        }
         try await save()
         try await removeContainer()
     }
@@ -125,7 +134,6 @@ struct RunSupervisor {
             run.wasCancelled = true
             finish(.failed)
         } else {
-            run.wasCancelled = nil
             run.attempt += 1
             run.attemptStartedAt = agent.clock.unixSeconds
         }

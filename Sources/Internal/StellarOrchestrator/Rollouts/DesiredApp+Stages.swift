@@ -190,6 +190,9 @@ struct StagePlanner {
     /// Makes the ids of new requests unique.
     var nonce: String
 
+    /// The start of the ID of each run that this command requests.
+    private var requestPrefix: String { "\(nonce) " }
+
     func verdict(_ desired: DesiredApp) -> Verdict {
         var next = desired
         var finished: [JobRun] = []
@@ -205,7 +208,7 @@ struct StagePlanner {
                     stage.run = nil
                 } else if let run = answers.first(where: { $0.state == .failed }) {
                     // A stop cancelled the run of an earlier command, so this command requests a run of its own.
-                    guard run.wasCancelled == true, !request.id.hasPrefix("\(nonce) ") else {
+                    guard run.wasCancelled == true, !request.id.hasPrefix(requestPrefix) else {
                         return .failed(service: name, reason: "\(step) \(run.reason)", output: run.output)
                     }
                     stage.run = nil
@@ -223,7 +226,7 @@ struct StagePlanner {
                 let replicas = desired.assignment.entries.filter { $0.slot.service == name }
                 if let (replica, node) = replicas.first(where: { available.contains($0.node) }) {
                     next.rollout?.stages[name]?.run = .init(
-                        id: "\(nonce) \(name) \(step)",
+                        id: "\(requestPrefix)\(name) \(step)",
                         replica: replica,
                         node: node
                     )
