@@ -266,6 +266,12 @@ struct ResticMonitorTests {
         #expect(error?.code == .unavailable && error?.message.contains("500 ***") == true)
     }
 
+    @Test func aJSONErrorIsShownAsText() throws {
+        var monitor = ResticMonitor(hiding: [])
+        try monitor.read(#"{"message_type":"exit_error","code":12,"message":"Fatal: wrong password"}"#, at: .zero)
+        #expect(monitor.failure.code == .permissionDenied && monitor.detail == "restic: Fatal: wrong password")
+    }
+
     @Test func trafficPostponesStall() throws {
         var monitor = ResticMonitor(hiding: [])
         try monitor.measure(1 << 20, at: .seconds(20), limit: .seconds(10))

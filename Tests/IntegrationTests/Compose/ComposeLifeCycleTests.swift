@@ -71,6 +71,12 @@ struct ComposeLifeCycleTests {
             try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")
             let later = try await node.exec("shop.clock.0", "sh", "-c", "tail -n 3 /notes/log; sort /notes/once").output
             #expect(later.split(separator: "\n") == ["clock 2", "schema", "clock 4", "fill", "shell", "shell"])
+
+            // `down` removes a global service, so `start` could not bring it back.
+            let agent = "{image: \(image), command: sleep 1000, stop_grace_period: 1ms, deploy: {mode: global}}"
+            let global = try node.file("global.yaml", "{name: agents, services: {agent: \(agent)}}")
+            try await node.sctl("deploy", "-f", global)
+            try await expectValue(node.run("-f", global, "down", "--yes").errors) { $0.contains("deploy it again") }
             try await checkPublishedProject(with: "\(image)", on: node)
         }
     }

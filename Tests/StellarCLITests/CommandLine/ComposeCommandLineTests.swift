@@ -9,6 +9,16 @@ private func translate(_ line: String) throws(Failure) -> [String] {
 }
 
 struct ComposeCommandLineTests {
+    @Test func adviceToDeployKeepsTheProjectOptions() {
+        var words = ["--env-file", "my staging.env", "-p", "shop-staging", "run", "web"]
+        let advice = "To deploy the changes first: sctl up -d web"
+        #expect(
+            LeadingOptions.extract(from: &words).repeated(in: advice)
+                == "To deploy the changes first: sctl -p 'shop-staging' --env-file 'my staging.env' up -d web"
+        )
+        #expect(LeadingOptions().repeated(in: advice) == advice)
+    }
+
     @Test(arguments: [
         ("compose -p up up --wait web", "-p up deploy --start --follow --detach web"),
         ("--progress quiet down --remove-orphans", "stop --down --progress none"), ("--dry-run rm", "rm --dry-run"),

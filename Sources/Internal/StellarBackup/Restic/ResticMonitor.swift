@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarCore
 
 /// Follows one run of restic: decides when to give up on it, and explains its failure.
@@ -108,7 +109,7 @@ struct ResticMonitor: Sendable {
 
     /// Takes an error message. Times count from restic's start. Throws if restic should be stopped.
     mutating func read(_ message: String, at time: Duration) throws(StellarError) {
-        let line = secrets.reduce(message) { $0.replacing($1, with: "***") }
+        let line = secrets.reduce(Self.text(of: message)) { $0.replacing($1, with: "***") }
         let request = String(line.prefix { $0 != ")" })
         // Messages about files can contain any text, but do not start like this.
         guard ["Save(", "Load(", "Stat(", "List(", "Remove("].contains(where: { line.starts(with: $0) }) else {
@@ -148,6 +149,14 @@ struct ResticMonitor: Sendable {
 
     var failure: StellarError { Self.error(from: lines, otherwise: .internalError) }
     var detail: String { Self.detail(of: lines) }
+
+    /// Since version 0.18, restic reports a fatal error as JSON.
+    private static func text(of message: String) -> String {
+        struct ExitError: Decodable { var message: String }
+        guard message.hasPrefix(#"{"message_type":"exit_error""#) else { return message }
+        let error = try? JSONDecoder().decode(ExitError.self, from: Data(message.utf8))
+        return error?.message.replacing("\n", with: " ") ?? message
+    }
 
     private static func isAboutMissingFile(_ text: String) -> Bool {
         text.contains("does not exist") || text.contains("no such file")

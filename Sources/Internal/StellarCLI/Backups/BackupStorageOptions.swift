@@ -79,7 +79,8 @@ struct BackupStorageOptions: ParsableArguments {
             throw Failure(
                 "SFTP storage needs an SSH key, of which every node gets a copy; pass it with --sftp-key",
                 notes: [
-                    "Create a key just for backups: ssh-keygen -t ed25519 -N '' -f backup-key",
+                    "For existing backups, pass the key that you set them up with.",
+                    "Otherwise create a key just for backups: ssh-keygen -t ed25519 -N '' -f backup-key",
                     "Then allow it on the SFTP server: ssh-copy-id -s -i backup-key USER@HOST",
                 ]
             )

@@ -28,7 +28,10 @@ package enum SctlMain {
                 Set(ProjectOutline.load(in: ".", options: $0.projectOptions).services)
             }
         } catch {
-            return report(error, asJSON: asksForJSON(arguments), to: console)
+            var words = Array(arguments.trimmingPrefix(["compose"]))
+            return LeadingOptions.$current.withValue(.extract(from: &words)) {
+                report(error, asJSON: asksForJSON(arguments), to: console)
+            }
         }
         let leading = LeadingOptions.extract(from: &arguments)
         return await LeadingOptions.$current.withValue(leading) { await dispatch(arguments, console: console) }
@@ -125,7 +128,7 @@ package enum SctlMain {
         if asJSON {
             console.note(JSONNode(failure.json).text(indented: false))
         } else {
-            console.note(failure.text)
+            console.note(LeadingOptions.current.repeated(in: failure.text))
         }
         return failure.status
     }

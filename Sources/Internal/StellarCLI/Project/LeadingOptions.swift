@@ -1,4 +1,5 @@
 import StellarCompose
+import StellarPlatform
 
 /// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
 ///
@@ -14,6 +15,18 @@ struct LeadingOptions: Equatable {
 
     var projectOptions: ComposeProject.Options {
         ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
+    }
+
+    /// Adds the options to each `sctl up` that an error advises. Without them, it would deploy the directory's default project,
+    /// which may be production.
+    func repeated(in advice: String) -> String {
+        let options = [
+            ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
+        ]
+        let words = options.flatMap { flag, values in values.map { "\(flag) \($0.shellQuoted) " } }.joined()
+        return advice.split(separator: "sctl up ", omittingEmptySubsequences: false).joined(
+            separator: "sctl \(words)up "
+        )
     }
 
     /// Removes the options from a command line, and returns them.

@@ -37,7 +37,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "cannot start old replicas of \(app.name).\(name), because its new version may have migrated the data. "
-                    + "To run the new version, deploy it with sctl up. If the old version can read the data: sctl rollback \(app.name)"
+                    + "To run the new version, use sctl up -d. If the old version can read the data: sctl rollback \(app.name)"
             )
         }
         let numbers = [name: kept.map(\.replica).sorted()]
