@@ -264,7 +264,7 @@ import Testing
         }
     }
 
-    @Test func newerMetadataWaitsWhileCaddyRenewsTheCertificate() async throws {
+    @Test(arguments: [false, true]) func sharedFilesWaitWhileCaddyRenewsTheCertificate(isSaving: Bool) async throws {
         let key = try #require(GossipKey(Array(0..<16)))
         try await TemporaryDirectory.with { directory in
             let database = try await Database.open(path: "\(directory)/db")
@@ -287,12 +287,24 @@ import Testing
             let locks = "\(directory)/renewing/locks"
             storages[0].lock("shop.org", now: 0)
             try TemporaryDirectory.write("{}".utf8, to: "\(locks)/issue_cert_shop.org.lock")
+            let folder = "\(directory)/renewing/\(Self.host.path)"
+            if isSaving { try TemporaryDirectory.write([], to: "\(folder)/123456") }
             for metadata in ["0", "1"] {
                 _ = await nodes[0].synchronize()
-                #expect(storages[0].read(Self.host)?.texts["shop.org.json"] == metadata)
+                #expect(ProcFile.read("\(folder)/shop.org.json") == metadata)
                 TemporaryDirectory.remove(locks)
             }
             await database.close()
+        }
+    }
+
+    /// The file keeps its modification time when it gets its name, so the complete set would never be shared.
+    @Test func aTemporaryFileDoesNotCompleteACertificate() async throws {
+        try await TemporaryDirectory.with { directory in
+            let storage = CaddyStorage(directory: directory)
+            let texts = ["shop.org.crt": "x", "shop.org.key": "x", "123456": "{}"]
+            try storage.write(SharedFiles(written: Self.now, texts: texts), to: Self.host)
+            #expect(storage.written().isEmpty)
         }
     }
 
@@ -330,6 +342,8 @@ import Testing
             storage.lock("shop.org", now: 1_800_000_000)
             storage.unlock("shop.org")
             #expect(ProcFile.read(file) == #"{"created":"2023-11-14T22:13:20Z"}"#)
+            try await ChildProcess.check("touch", ["-d", "2 minutes ago", file])
+            #expect(!storage.isOrdering("shop.org"))
         }
     }
 

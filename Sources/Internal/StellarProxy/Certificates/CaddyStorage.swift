@@ -60,7 +60,11 @@ package struct CaddyStorage: Sendable {
         case .challenge: return [place.path]
         case .account, .certificate:
             let names = names(place.path).filter(SharedStoragePath.isName)
-            return names.count == (place.kind == .account ? 2 : 3) ? names.map { "\(place.path)/\($0)" } : nil
+            // A name without an extension is the temporary file of a write in progress.
+            guard names.count == (place.kind == .account ? 2 : 3), names.allSatisfy({ $0.contains(".") }) else {
+                return nil
+            }
+            return names.map { "\(place.path)/\($0)" }
         }
     }
 
@@ -161,8 +165,14 @@ package struct CaddyStorage: Sendable {
     /// seconds.
     private func lockFile(_ host: String) -> String { "locks/issue_cert_\(host).lock" }
 
-    /// Whether Caddy holds the lock. It does until it has saved the certificate.
-    func isOrdering(_ host: String) -> Bool { text(of: lockFile(host))?.contains(Self.holder) == false }
+    /// Whether Caddy holds the lock, as it does until it has saved the certificate. It refreshes the lock every five seconds, so
+    /// an old one is left from a crash.
+    func isOrdering(_ host: String) -> Bool {
+        var status = stat()
+        guard stat("\(directory)/\(lockFile(host))", &status) == 0 else { return false }
+        return WallClock.now() - Int64(status.st_mtim.tv_sec) < 60
+            && text(of: lockFile(host))?.contains(Self.holder) != true
+    }
 
     /// Makes Caddy wait instead of ordering a certificate for a host name. Call this again within ten seconds to keep
     /// the lock.

@@ -130,9 +130,10 @@ package actor SharedCertificates {
                 if place.kind == .authority, here[place] != nil, keepsAuthority { continue }
                 guard let files = files(of: place, keys) else { continue }
                 try storage.write(files, to: place) {
-                    // Only the metadata is newer. It must not bring back a certificate that Caddy is renewing, or has just renewed.
-                    guard place.kind == .certificate, let date = here[place] else { return true }
-                    return !storage.isOrdering(place.name) && storage.date(of: place) == date
+                    // Do not bring back a certificate that Caddy is renewing, or has just renewed. While Caddy saves a file, its
+                    // temporary file makes the set look incomplete.
+                    guard place.kind == .certificate, !storage.names(place.path).isEmpty else { return true }
+                    return !storage.isOrdering(place.name) && storage.date(of: place) == here[place]
                 }
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
