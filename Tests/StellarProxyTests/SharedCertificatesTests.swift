@@ -335,12 +335,17 @@ import Testing
             let storage = CaddyStorage(directory: directory)
             let file = "\(directory)/locks/issue_cert_shop.org.lock"
             storage.lock("shop.org", now: 1_700_000_000)
-            #expect(ProcFile.read(file)?.hasPrefix(#"{"created":"2023-11-1"#) == true)
-            storage.unlock("shop.org")
+            storage.unlock(except: ["shop.org"])
+            let lock = try #require(ProcFile.read(file))
+            #expect(lock.contains(#""updated":"2023-11-1"#))
+            // Caddy refreshes the lock as if it were its own.
+            let refreshed = lock.prefix { $0 != "," } + #","updated":"2023-11-14T22:13:25.5Z"}"#
+            try TemporaryDirectory.write(refreshed.utf8, to: file)
+            storage.unlock(except: [])
             #expect(ProcFile.read(file) == nil)
             try TemporaryDirectory.write(#"{"created":"2023-11-14T22:13:20Z"}"#.utf8, to: file)
             storage.lock("shop.org", now: 1_800_000_000)
-            storage.unlock("shop.org")
+            storage.unlock(except: [])
             #expect(ProcFile.read(file) == #"{"created":"2023-11-14T22:13:20Z"}"#)
             try await ChildProcess.check("touch", ["-d", "2 minutes ago", file])
             #expect(!storage.isOrdering("shop.org"))

@@ -171,7 +171,7 @@ package struct CaddyStorage: Sendable {
         var status = stat()
         guard stat("\(directory)/\(lockFile(host))", &status) == 0 else { return false }
         return WallClock.now() - Int64(status.st_mtim.tv_sec) < 60
-            && text(of: lockFile(host))?.contains(Self.holder) != true
+            && text(of: lockFile(host))?.contains(Self.marker) != true
     }
 
     /// Makes Caddy wait instead of ordering a certificate for a host name. Call this again within ten seconds to keep
@@ -179,18 +179,22 @@ package struct CaddyStorage: Sendable {
     func lock(_ host: String, now: Int64) {
         guard !isOrdering(host) else { return }
         let (file, date) = (lockFile(host), WallClock.rfc3339(now))
-        let text = #"{"created":"\#(date)","updated":"\#(date)",\#(Self.holder)}"#
+        let text = #"{\#(Self.marker),"updated":"\#(date)"}"#
         try? modify { directory in
             try Disk.makeDirectory("\(directory)/locks", mode: 0o700)
             try Disk.replace("\(directory)/\(file)", with: text, mode: 0o600)
         }
     }
 
-    func unlock(_ host: String) {
-        guard text(of: lockFile(host))?.contains(Self.holder) == true else { return }
-        try? modify { unlink("\($0)/\(lockFile(host))") }
+    /// Removes Stellar's other locks. They may never expire, because Caddy keeps refreshing a lock that appears just after it has
+    /// released its own.
+    func unlock(except hosts: Set<String>) {
+        let kept = Set(hosts.map(lockFile))
+        for file in names("locks").map({ "locks/\($0)" }) where !kept.contains(file) {
+            if text(of: file)?.contains(Self.marker) == true { try? modify { unlink("\($0)/\(file)") } }
+        }
     }
 
-    /// The marker that distinguishes Stellar's locks from Caddy's.
-    private static let holder = #""holder":"stellar""#
+    /// Distinguishes Stellar's locks from Caddy's. Caddy drops unknown fields when it refreshes a lock, but keeps this one.
+    private static let marker = #""created":"2000-01-01T00:00:00Z""#
 }

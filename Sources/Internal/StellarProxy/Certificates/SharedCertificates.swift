@@ -310,7 +310,7 @@ package actor SharedCertificates {
 
     /// Keeps Caddy from ordering certificates for these hosts, and releases the others.
     private func hold(_ hosts: Set<String>, now: Int64) {
-        for host in locked.subtracting(hosts) { storage.unlock(host) }
+        storage.unlock(except: hosts)
         for host in hosts { storage.lock(host, now: now) }
         locked = hosts
     }
