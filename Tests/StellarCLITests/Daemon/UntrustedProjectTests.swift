@@ -105,7 +105,7 @@ struct UntrustedProjectTests {
 
     @Test func firstDeployAsksAboutPrivileges() async throws {
         let service = "build: ., x-stellar: {api: admin}"
-        let declined = try await run(#"echo n | script -qec "$0 deploy" /dev/null"#, service: service)
+        let declined = try await run(#"echo n | TERM=dumb script -qec "$0 deploy" /dev/null"#, service: service)
         #expect(declined.contains("Deploy anyway?") && !declined.contains("built ["), "\(declined)")
         let scripted = try await run("$0 deploy", service: service)
         #expect(scripted.contains("control its node") && scripted.contains("built ["), "\(scripted)")

@@ -26,7 +26,8 @@ struct Console: Sendable {
             // Stop streaming once the reader has closed the pipe.
             if !writeResult(bytes) { exit(SctlExit.ok.rawValue) }
         },
-        isInputTerminal: isatty(STDIN_FILENO) == 1
+        isInputTerminal: isatty(STDIN_FILENO) == 1,
+        isInteractive: isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1
     )
 
     /// Writes to stdout. Returns false if the reader has closed the pipe, and exits on any other error.
@@ -59,8 +60,8 @@ struct Console: Sendable {
     /// Writes the questions and warnings that `--quiet` must not hide. If nil, they go to ``writeError``.
     var writeImportant: (@Sendable (String) -> Void)?
 
-    /// Whether a user can see a question and answer it.
-    var isInteractive: Bool { isatty(STDIN_FILENO) == 1 && terminalSize() != nil }
+    /// Whether a user can see a question and answer it. A dumb terminal is enough for that.
+    var isInteractive = false
 
     /// Converts a JSON record to the format chosen with `--output`, such as YAML. If nil, records stay JSON.
     var recordText: (@Sendable (String) -> String)?

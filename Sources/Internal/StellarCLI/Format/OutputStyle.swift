@@ -16,7 +16,7 @@ enum OutputStyle: String, ExpressibleByArgument, CaseIterable {
     func printing(to console: Console, quiet: Bool) -> Console {
         var changed = console
         changed.writeImportant = console.writeError
-        if quiet { (changed.writeError, changed.terminalSize) = ({ _ in }, { nil }) }
+        if quiet { (changed.writeError, changed.terminalSize, changed.isInteractive) = ({ _ in }, { nil }, false) }
         guard self == .yaml || self == .name else { return changed }
         let convert = { @Sendable (text: String) -> String in
             guard let node = try? JSONReader.read(Array(text.utf8), maximumSize: .max) else { return text }
