@@ -24,6 +24,7 @@ final class Tap {
     private let isPadded: Bool
     private var streams: [(socket: LoopbackSocket, received: [UInt8], isTheirs: Bool)] = []
     private var random = SplitMix64(seed: 7)
+    private var incarnations: (tap: UInt32, ghost: UInt32) = (1, 1)
     private(set) var kinds: Set<Kind> = []
 
     init(_ packets: PacketCodec, isPadded: Bool, port: UInt16) throws {
@@ -45,8 +46,14 @@ final class Tap {
         request.sourcePort = port
         request.sourceNode = "tap"
         try send([.indirectPing(request)], to: peer)
-        // Two nodes suspect it, so the ghost is dead soon.
-        try send([.suspect(Suspect(node: "ghost", incarnation: 1, from: "tap"))], to: peer)
+        // The peer sends an indirect ping only while both nodes are alive. A new incarnation refutes its suspicion.
+        incarnations.tap += 1
+        if kinds.contains(.indirectPing) {
+            // Two nodes suspect it, so the ghost is dead soon.
+            try send([.suspect(Suspect(node: "ghost", incarnation: incarnations.ghost, from: "tap"))], to: peer)
+        } else {
+            incarnations.ghost += 1
+        }
         // Long enough for compression to pay.
         peer.command("send \(String(repeating: "to the tap ", count: 30))")
         peer.command("stream to the tap")
@@ -84,8 +91,8 @@ final class Tap {
     private static func address(_ host: UInt8) -> WireAddress { WireAddress([127, 0, 0, host]) ?? .none }
 
     private func state(isJoin: Bool) -> StreamMessage {
-        let nodes = [("tap", 2), ("ghost", 3)].map { name, host in
-            PushPullNode(name: name, address: Self.address(host), port: port, incarnation: 1, state: .alive)
+        let nodes = [("tap", 2, incarnations.tap), ("ghost", 3, incarnations.ghost)].map { name, host, incarnation in
+            PushPullNode(name: name, address: Self.address(host), port: port, incarnation: incarnation, state: .alive)
         }
         return .pushPull(PushPull(nodes: nodes, isJoin: isJoin))
     }
