@@ -65,9 +65,22 @@ extension ContainerRuntime {
                 try Task.checkCancellation()
                 return nil
             }
+            var isVerified = true
+            // A push verifies one platform of an index, so the others could name another app's blobs or snapshots.
+            if target.kind == .index, let name = ImageReference(record.name), name.isPushed {
+                guard try await hasBlob(image.manifest.configuration.digest, for: name.domain) else { return nil }
+                var diffIDs: [String?] = []
+                for layer in image.manifest.layers {
+                    guard let blob = try await store.info(layer.digest), blob.isAvailable(to: name.domain) else {
+                        return nil
+                    }
+                    diffIDs.append(blob.labels[ContentLabels.uncompressed])
+                }
+                isVerified = diffIDs == image.configuration.diffIDs.map { $0.description }
+            }
             if let top = image.configuration.chainID {
                 let unpacker = Unpacker(store: store, snapshotter: snapshotter, name: record.name)
-                if try await !unpacker.has(top) {
+                if try await !unpacker.has(top) || !isVerified {
                     guard try await unpack(image, name: record.name, snapshotter: snapshotter) else { return nil }
                 }
             }

@@ -11,7 +11,7 @@ extension ContainerRuntime {
 
     /// Pulls an image from its registry, and unpacks it.
     ///
-    /// Content that containerd already has is not fetched again. Concurrent pulls share common content, even across
+    /// Content that this namespace already has is not fetched again. Concurrent pulls share common content, even across
     /// processes. A cancelled or failed pull leaves no partial content.
     ///
     /// - Parameters:

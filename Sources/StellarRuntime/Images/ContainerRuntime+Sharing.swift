@@ -50,16 +50,21 @@ extension ContainerRuntime {
     package func blobs(ofImage name: String) async throws -> [Descriptor]? {
         let store = ContentStore(runtime: self, lease: nil)
         var seen: Set<ContentDigest> = []
+        // An index can list another app's image for a platform that no push has verified.
+        func isAvailable(_ blob: Descriptor) async throws -> Bool {
+            guard let info = try await store.info(blob.digest) else { return false }
+            return info.size == blob.size && info.isAvailable(to: ImageReference(name)?.domain)
+        }
         func blobs(of target: Descriptor, depth: Int) async throws -> [Descriptor]? {
             guard depth < ImageIndex.maximumDepth, seen.insert(target.digest).inserted,
-                let bytes = try? await store.read(target.digest, limit: ManifestDocument.maximumSize),
-                Int64(bytes.count) == target.size
+                try await isAvailable(target),
+                let bytes = try? await store.read(target.digest, limit: ManifestDocument.maximumSize)
             else { return nil }
             var parts: [Descriptor] = []
             switch try? ManifestDocument(parsing: bytes, mediaType: target.mediaType, name: name) {
             case .manifest(let manifest):
                 parts = [manifest.configuration] + manifest.layers
-                for part in parts where try await store.info(part.digest)?.size != part.size { return nil }
+                for part in parts where try await !isAvailable(part) { return nil }
             case .index(let index):
                 for child in index.manifests { parts += try await blobs(of: child, depth: depth + 1) ?? [] }
             case nil: break

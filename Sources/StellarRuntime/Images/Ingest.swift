@@ -16,8 +16,8 @@ struct Ingest: Sendable {
 
     let store: ContentStore
     let descriptor: Descriptor
-    /// The write's reference, such as `layer-sha256:…`. It matches containerd's own clients, so that concurrent writes
-    /// of the same blob wait for each other.
+    /// The write's reference, such as `layer-sha256:…`. For a registry's image it matches containerd's own clients, so that
+    /// concurrent writes of the same blob wait for each other.
     let reference: String
     let labels: [String: String]
     /// For messages: `layer … of image …`.
@@ -146,7 +146,7 @@ struct Ingest: Sendable {
         try await call.send(request)
         start = try await responses.next()?.offset ?? 0
         var position = start
-        if position > 0 { progress(position) }
+        if position > 0, position < descriptor.size { progress(position) }
 
         var unconfirmed = 0
         try await source(start) { chunk in

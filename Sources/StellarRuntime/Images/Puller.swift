@@ -127,8 +127,9 @@ struct Puller: Sendable {
                     guard let source else { throw ImageError.notOnAnyNode(reference) }
                     order.rest(number)
                     // containerd needs no bytes for a blob that is in another namespace, or that awaits garbage collection.
-                    if offset == descriptor.size, reference.isPushed, !isTrusted {
-                        return try await verify(descriptor, at: source)
+                    // It takes a size of 0 as unknown. The proof must precede the commit, which gives the blob to this domain.
+                    if offset >= descriptor.size, !isTrusted {
+                        return try await verify(descriptor, kind, at: source)
                     }
                     if kind == .layer, offset == 0, !hasReadDelta,
                         try await readDelta(descriptor, over: base, from: source, sink)
@@ -159,7 +160,7 @@ struct Puller: Sendable {
                 outcome = try await write(from: source)
             }
             if outcome == .existed {
-                if try await !isAvailable(descriptor) { try await verify(descriptor, at: source) }
+                if try await !isAvailable(descriptor) { try await verify(descriptor, kind, at: source) }
                 try await take(descriptor, kind)
             }
             note(kind, descriptor, outcome == .existed ? .exists : .downloaded, descriptor.size)
@@ -173,10 +174,19 @@ struct Puller: Sendable {
     }
 
     /// Makes a source prove that it has a blob that this node holds only for other apps or programs.
-    private func verify(_ descriptor: Descriptor, at source: (any ContentSource)?) async throws {
+    private func verify(
+        _ descriptor: Descriptor,
+        _ kind: PullProgress.Kind,
+        at source: (any ContentSource)?
+    ) async throws {
         guard let source else { throw ImageError.notOnAnyNode(reference) }
         var hasher: ContentHasher? = ContentHasher(descriptor.digest.algorithm)
-        try await source.read(descriptor, from: 0, idle: {}) { hasher?.update($0) }
+        var offset: Int64 = 0
+        try await source.read(descriptor, from: 0, idle: {}) { bytes in
+            hasher?.update(bytes)
+            offset += Int64(bytes.count)
+            if kind == .layer { note(kind, descriptor, .downloading, offset) }
+        }
         guard hasher.take()?.finish() == descriptor.digest else {
             throw ImageError(.corrupt, "blob \(descriptor.digest) of image \(name) is corrupt: digest mismatch")
         }
@@ -184,10 +194,12 @@ struct Puller: Sendable {
 
     private func ingest(_ descriptor: Descriptor, _ kind: PullProgress.Kind) -> Ingest {
         let prefix = kind == .configuration ? "config" : kind.rawValue
+        // Otherwise one app could finish another app's interrupted upload, and get the whole blob.
+        let owner = reference.isPushed ? "-\(reference.domain)" : ""
         return Ingest(
             store: store,
             descriptor: descriptor,
-            reference: "\(prefix)-\(descriptor.digest)",
+            reference: "\(prefix)-\(descriptor.digest)\(owner)",
             labels: [ContentLabels.source(of: reference.domain): reference.path],
             name: "\(kind.rawValue) \(descriptor.digest) of image \(name)",
             isResumable: isResumable

@@ -76,9 +76,10 @@ struct Unpacker: Sendable {
         }
     }
 
+    /// Whether the layer has been unpacked with this result. That its digest equals `diffID` proves nothing, because a chain ID
+    /// is also a digest, of a text that anyone can upload as a layer.
     private func isVerified(_ layer: Descriptor, diffID: ContentDigest) async throws -> Bool {
-        if layer.digest == diffID { return true }
-        return try await store.info(layer.digest)?.labels[ContentLabels.uncompressed] == diffID.description
+        try await store.info(layer.digest)?.labels[ContentLabels.uncompressed] == diffID.description
     }
 
     /// - Returns: false if the snapshotter reports that the target exists.

@@ -9,7 +9,7 @@ package struct OCILayout: Sendable {
         /// Operating system, architecture, variant.
         package var platform: [String]?
 
-        var json: JSONValue {
+        package var json: JSONValue {
             var json: [String: JSONValue] = [
                 "mediaType": .string(mediaType), "digest": .string(digest), "size": .number(size),
             ]
@@ -24,12 +24,14 @@ package struct OCILayout: Sendable {
 
     package let directory: String
 
+    package init(directory: String) { self.directory = directory }
+
     /// The path of the blob `digest`.
     package func path(of digest: String) -> String {
         "\(directory)/blobs/sha256/\(digest.dropFirst("sha256:".count))"
     }
 
-    func create() throws {
+    package func create() throws {
         try FileManager.default.createDirectory(atPath: "\(directory)/blobs/sha256", withIntermediateDirectories: true)
         try TemporaryDirectory.write(#"{"imageLayoutVersion":"1.0.0"}"#.utf8, to: "\(directory)/oci-layout")
     }
@@ -39,7 +41,7 @@ package struct OCILayout: Sendable {
     }
 
     /// Moves a file into the blobs.
-    func add(file: String, mediaType: String) async throws -> Descriptor {
+    package func add(file: String, mediaType: String) async throws -> Descriptor {
         let digest = try await Self.digest(of: file)
         let attributes = try FileManager.default.attributesOfItem(atPath: file)
         TemporaryDirectory.remove(path(of: digest))
@@ -47,13 +49,13 @@ package struct OCILayout: Sendable {
         return Descriptor(mediaType: mediaType, digest: digest, size: (attributes[.size] as? Int) ?? 0)
     }
 
-    func add(_ json: JSONValue, mediaType: String) async throws -> Descriptor {
+    package func add(_ json: JSONValue, mediaType: String) async throws -> Descriptor {
         let file = "\(directory)/new.json"
         try TemporaryDirectory.write(json.text.utf8, to: file)
         return try await add(file: file, mediaType: mediaType)
     }
 
-    func writeIndex(_ target: Descriptor) throws {
+    package func writeIndex(_ target: Descriptor) throws {
         let json: JSONValue = ["schemaVersion": 2, "manifests": [target.json]]
         try TemporaryDirectory.write(json.text.utf8, to: "\(directory)/index.json")
     }
