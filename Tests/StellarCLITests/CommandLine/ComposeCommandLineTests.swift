@@ -5,16 +5,27 @@ import Testing
 @testable import StellarCLI
 
 private func translate(_ line: String) throws(Failure) -> [String] {
-    try ComposeCommandLine.translate(line.split(separator: " ").map(String.init)) { _ in ["web"] }
+    try ComposeCommandLine.translate(line.split(separator: " ").map(String.init)) { ["web"] }
 }
 
 struct ComposeCommandLineTests {
+    @Test(arguments: ["-p qa up --watch", "compose --progress plain -p qa up --watch", "up web --watch -o json -p=qa"])
+    func aRefusalKeepsTheProjectOptions(line: String) async {
+        let transcript = Transcript()
+        _ = await SctlMain.run(arguments: line.split(separator: " ").map(String.init), console: transcript.console)
+        #expect(transcript.error.contains("run: sctl -p 'qa' up -d"), "\(transcript.error)")
+    }
+
     @Test func adviceToDeployKeepsTheProjectOptions() {
         var words = ["--env-file", "my staging.env", "-p", "shop-staging", "run", "web"]
         let advice = "To deploy the changes first: sctl up -d web"
         #expect(
             LeadingOptions.extract(from: &words).repeated(in: advice)
                 == "To deploy the changes first: sctl -p 'shop-staging' --env-file 'my staging.env' up -d web"
+        )
+        #expect(
+            LeadingOptions(name: "qa").repeated(in: "sctl upgrade, sctl deploy --help or sctl deploy")
+                == "sctl upgrade, sctl deploy --help or sctl -p 'qa' deploy"
         )
         #expect(LeadingOptions().repeated(in: advice) == advice)
     }

@@ -14,25 +14,23 @@ struct ComposeCommandLine {
     /// The command as the user typed it, and its main name. Both are empty before the command.
     private var typed = ""
     private var command = ""
-    private let loadServices: (LeadingOptions) -> Set<String>
-    /// The services of the project that the options before the command select. Few command lines need them.
-    private lazy var services: Set<String> = {
-        var words = result
-        return loadServices(LeadingOptions.extract(from: &words))
-    }()
+    private let loadServices: () -> Set<String>
+    /// Few command lines need the services.
+    private lazy var services = loadServices()
 
-    /// - Parameter loadServices: Returns the services of a project.
+    /// - Parameter arguments: A command line without its ``LeadingOptions``.
+    /// - Parameter loadServices: Returns the project's services.
     /// - Throws: The advice for a command or an option that has no direct equivalent.
     static func translate(
         _ arguments: [String],
-        loadServices: @escaping (LeadingOptions) -> Set<String>
+        loadServices: @escaping () -> Set<String>
     ) throws(Failure) -> [String] {
         var line = Self(rest: arguments[...], loadServices: loadServices)
         try line.readCommand()
         return line.result + line.rest
     }
 
-    private init(rest: ArraySlice<String>, loadServices: @escaping (LeadingOptions) -> Set<String>) {
+    private init(rest: ArraySlice<String>, loadServices: @escaping () -> Set<String>) {
         self.rest = rest
         self.loadServices = loadServices
     }

@@ -87,7 +87,9 @@ struct Console: Sendable {
     func note(_ line: String) { writeError(line + "\n") }
 
     /// Prints a warning to stderr, even with `--quiet`.
-    func warn(_ text: String) { (writeImportant ?? writeError)("warning: \(text.singleLine)\n") }
+    func warn(_ text: String) {
+        (writeImportant ?? writeError)("warning: \(LeadingOptions.current.repeated(in: text).singleLine)\n")
+    }
 }
 
 /// The size of a terminal, in characters.

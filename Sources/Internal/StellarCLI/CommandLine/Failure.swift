@@ -8,7 +8,7 @@ import StellarRPC
 /// A command's error: the messages for stderr and the exit code.
 struct Failure: Error, Equatable, JSONMessage {
     /// The error messages. Each is printed on its own line and must make sense alone.
-    let messages: [String]
+    var messages: [String]
     var status: SctlExit
     /// Lines that follow the errors, such as the state that the command left behind or what to do next.
     var notes: [String] = []

@@ -23,18 +23,17 @@ package enum SctlMain {
 
     static func run(arguments: [String], console: Console) async -> SctlExit {
         var arguments = arguments
-        do {
-            arguments = try ComposeCommandLine.translate(arguments) {
-                Set(ProjectOutline.load(in: ".", options: $0.projectOptions).services)
-            }
-        } catch {
-            var words = Array(arguments.trimmingPrefix(["compose"]))
-            return LeadingOptions.$current.withValue(.extract(from: &words)) {
-                report(error, asJSON: asksForJSON(arguments), to: console)
+        let leading = LeadingOptions.extract(from: &arguments)
+        return await LeadingOptions.$current.withValue(leading) { [arguments] in
+            do throws(Failure) {
+                let translated = try ComposeCommandLine.translate(arguments) {
+                    Set(ProjectOutline.load(in: ".", options: leading.projectOptions).services)
+                }
+                return await dispatch(translated, console: console)
+            } catch {
+                return report(error, asJSON: asksForJSON(arguments), to: console)
             }
         }
-        let leading = LeadingOptions.extract(from: &arguments)
-        return await LeadingOptions.$current.withValue(leading) { await dispatch(arguments, console: console) }
     }
 
     /// A usage error has no parsed options.
@@ -125,11 +124,10 @@ package enum SctlMain {
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {
-        if asJSON {
-            console.note(JSONNode(failure.json).text(indented: false))
-        } else {
-            console.note(LeadingOptions.current.repeated(in: failure.text))
-        }
+        var failure = failure
+        failure.messages = failure.messages.map(LeadingOptions.current.repeated)
+        failure.notes = failure.notes.map(LeadingOptions.current.repeated)
+        console.note(asJSON ? JSONNode(failure.json).text(indented: false) : failure.text)
         return failure.status
     }
 

@@ -1,7 +1,7 @@
 import StellarCompose
 import StellarPlatform
 
-/// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
+/// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`, or anywhere in a deploy.
 ///
 /// They are parsed separately, because `-f` and `-p` have other meanings after some commands.
 struct LeadingOptions: Equatable {
@@ -17,32 +17,48 @@ struct LeadingOptions: Equatable {
         ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
     }
 
-    /// Adds the options to each `sctl up` that an error advises. Without them, it would deploy the directory's default project,
-    /// which may be production.
-    func repeated(in advice: String) -> String {
+    /// Adds the options to each `sctl up` and `sctl deploy` in a message. Without them, the advice would deploy the directory's
+    /// default project, which may be production. This edits text, because the daemon gives advice too and cannot know them.
+    func repeated(in message: String) -> String {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
         ]
         let words = options.flatMap { flag, values in values.map { "\(flag) \($0.shellQuoted) " } }.joined()
-        return advice.split(separator: "sctl up ", omittingEmptySubsequences: false).joined(
-            separator: "sctl \(words)up "
-        )
+        guard !words.isEmpty else { return message }
+        let parts = message.split(separator: "sctl ", omittingEmptySubsequences: false)
+        return parts.dropFirst().reduce(String(parts[0])) { text, part in
+            let command = String(part.prefix(while: \.isLetter))
+            let deploys = Self.deployCommands.contains(command) && !part.hasPrefix("\(command) --help")
+            return "\(text)sctl \(deploys ? words : "")\(part)"
+        }
     }
+
+    /// After these commands, the options mean the same as before them.
+    private static let deployCommands = ["up", "deploy"]
 
     /// Removes the options from a command line, and returns them.
     static func extract(from arguments: inout [String]) -> LeadingOptions {
         var options = LeadingOptions()
         var index = 0
-        while index + 1 < arguments.count, arguments[index].hasPrefix("-") {
-            let parts = arguments[index].split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            let value = parts.count == 2 ? String(parts[1]) : arguments[index + 1]
+        var isDeploy = false
+        while index < arguments.count, arguments[index] != "--" {
+            let word = arguments[index]
+            isDeploy = isDeploy || deployCommands.contains(word)
+            guard isDeploy || word == "compose" || word.hasPrefix("-") else { break }
+            let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            let next = arguments.dropFirst(index + 1).prefix(1).first { $0 == "-" || !$0.hasPrefix("-") }
+            // The parser reports a missing value.
+            guard let value = parts.count == 2 ? String(parts[1]) : next else {
+                index += 1
+                continue
+            }
             switch parts[0] {
             case "-p", "--project-name": options.name = value
             case "-f", "--file": options.files.append(value)
             case "--env-file": options.envFiles.append(value)
             case "--profile": options.profiles.append(value)
             default:
-                index += CommandTopics.takesNext(arguments[index]) ? 2 : 1
+                index += CommandTopics.takesNext(word) || word == "--progress" ? 2 : 1
                 continue
             }
             arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
