@@ -23,6 +23,14 @@ import Testing
         return place
     }
 
+    private static func certificates(
+        in storage: CaddyStorage,
+        store: any StoreBackend,
+        keys: @escaping @Sendable () async -> [GossipKey]
+    ) -> SharedCertificates {
+        SharedCertificates(storage: storage, store: store, keys: keys, nodes: { ["n"] }, logger: Logger(label: "test"))
+    }
+
     @Test(arguments: [
         ("pki/authorities/local", SharedStoragePath.Kind.authority), ("acme/ca/users/default", .account),
         ("acme/ca/challenge_tokens/a.org.json", .challenge), ("certificates/ca/a.org", .certificate),
@@ -134,13 +142,7 @@ import Testing
             let store = try await ReplicatedStore.alone(database, node: "n")
             func node(_ name: String) -> (storage: CaddyStorage, certificates: SharedCertificates) {
                 let storage = CaddyStorage(directory: "\(directory)/\(name)")
-                let certificates = SharedCertificates(
-                    storage: storage,
-                    store: store,
-                    keys: { keys.withLock { $0 } },
-                    nodes: { ["n"] },
-                    logger: Logger(label: "test")
-                )
+                let certificates = Self.certificates(in: storage, store: store) { keys.withLock { $0 } }
                 return (storage, certificates)
             }
             let (a, b) = (node("a"), node("b"))
@@ -196,13 +198,7 @@ import Testing
             for storage in storages {
                 let texts = ["root.crt": storage.directory, "root.key": "x"]
                 try storage.write(SharedFiles(written: written, texts: texts), to: Self.root)
-                let certificates = SharedCertificates(
-                    storage: storage,
-                    store: store,
-                    keys: { [key] },
-                    nodes: { ["n"] },
-                    logger: Logger(label: "test")
-                )
+                let certificates = Self.certificates(in: storage, store: store) { [key] }
                 await certificates.retry()
                 await expectEqual(certificates.synchronize(), (storage.directory != storages[0].directory))
                 await expectEqual(certificates.synchronize(), false)
@@ -248,13 +244,7 @@ import Testing
             }
             let renewed = try #require(storages[1].read(Self.host)).texts
             let nodes = storages.map {
-                SharedCertificates(
-                    storage: $0,
-                    store: store,
-                    keys: { [key] },
-                    nodes: { ["n"] },
-                    logger: Logger(label: "test")
-                )
+                Self.certificates(in: $0, store: store) { [key] }
             }
             for index in order { _ = await nodes[index].synchronize() }
             #expect(storages.allSatisfy { $0.read(Self.host)?.texts == renewed })
@@ -275,13 +265,7 @@ import Testing
                 try storage.write(SharedFiles(written: WallClock.nanoseconds(), texts: texts), to: Self.host)
             }
             let nodes = storages.map {
-                SharedCertificates(
-                    storage: $0,
-                    store: store,
-                    keys: { [key] },
-                    nodes: { ["n"] },
-                    logger: Logger(label: "test")
-                )
+                Self.certificates(in: $0, store: store) { [key] }
             }
             _ = await nodes[1].synchronize()
             let locks = "\(directory)/renewing/locks"
@@ -316,13 +300,7 @@ import Testing
             var settings = BackupSettings(location: BackupLocation(url: "/backups", password: "x"), series: 1)
             settings.isRehearsal = true
             try await store.write([Tables.backupSettings.put(settings, at: .only)])
-            let certificates = SharedCertificates(
-                storage: CaddyStorage(directory: directory),
-                store: store,
-                keys: { [key] },
-                nodes: { ["n"] },
-                logger: Logger(label: "test")
-            )
+            let certificates = Self.certificates(in: CaddyStorage(directory: directory), store: store) { [key] }
             await certificates.plan(["shop.org"], authority: "ca")
             #expect(ProcFile.read("\(directory)/locks/issue_cert_shop.org.lock") != nil)
             await database.close()
@@ -344,11 +322,10 @@ import Testing
             storage.unlock(except: [])
             #expect(ProcFile.read(file) == nil)
             try TemporaryDirectory.write(#"{"created":"2023-11-14T22:13:20Z"}"#.utf8, to: file)
-            storage.lock("shop.org", now: 1_800_000_000)
+            storage.lock("shop.org", now: WallClock.now())
             storage.unlock(except: [])
             #expect(ProcFile.read(file) == #"{"created":"2023-11-14T22:13:20Z"}"#)
-            try await ChildProcess.check("touch", ["-d", "2 minutes ago", file])
-            #expect(!storage.isOrdering("shop.org"))
+            #expect(!storage.isOrdering("shop.org", now: WallClock.now() + 120))
         }
     }
 

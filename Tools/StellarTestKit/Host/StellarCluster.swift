@@ -70,7 +70,11 @@ package final class StellarCluster: Sendable {
             )
             let runtimeLogs = ([directory] + cluster.nodes.map(\.directory)).map { "\($0)/containerd/containerd.log" }
             do {
-                let value = try await FailureLogs.showing(runtimeLogs + cluster.nodes.map(\.log)) {
+                let proxyLogs =
+                    cluster.nodes.map { "\($0.dataDirectory)/proxy/logs/caddy.log" } + [
+                        "\(cluster.directory)/pebble.log"
+                    ]
+                let value = try await FailureLogs.showing(runtimeLogs + proxyLogs + cluster.nodes.map(\.log)) {
                     try await cluster.make()
                     let value = try await body(cluster)
                     for node in cluster.nodes { try DaemonCrash.check(node.logged()) }

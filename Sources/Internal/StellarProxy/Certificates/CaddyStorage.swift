@@ -95,8 +95,14 @@ package struct CaddyStorage: Sendable {
     /// Replaces the files of a place, so that Caddy never sees a mix of old and new files.
     ///
     /// - Parameter isWanted: Asked at the last moment, because Caddy may change the files while the new ones are written.
-    package func write(_ files: SharedFiles, to place: SharedStoragePath, if isWanted: () -> Bool = { true }) throws {
-        guard files.texts.keys.allSatisfy(SharedStoragePath.isName) else { return }
+    /// - Returns: Whether the files were replaced.
+    @discardableResult
+    package func write(
+        _ files: SharedFiles,
+        to place: SharedStoragePath,
+        if isWanted: () -> Bool = { true }
+    ) throws -> Bool {
+        guard files.texts.keys.allSatisfy(SharedStoragePath.isName) else { return false }
         let parent = place.path.pathParts.dropLast().joined(separator: "/")
         // Hidden directories are never shared.
         let (new, old) = ("\(parent)/.new", "\(parent)/.old")
@@ -108,7 +114,10 @@ package struct CaddyStorage: Sendable {
             try removeLeftovers(in: directory)
             try Self.write(files, into: "\(directory)/\(new)")
         }
-        guard isWanted() else { return try modify(removeLeftovers) }
+        guard isWanted() else {
+            try modify(removeLeftovers)
+            return false
+        }
         try modify { directory in
             let target = "\(directory)/\(place.path)"
             if place.kind == .challenge {
@@ -119,6 +128,7 @@ package struct CaddyStorage: Sendable {
             }
             try removeLeftovers(in: directory)
         }
+        return true
     }
 
     private static func write(_ files: SharedFiles, into folder: String) throws {
@@ -165,19 +175,22 @@ package struct CaddyStorage: Sendable {
     /// seconds.
     private func lockFile(_ host: String) -> String { "locks/issue_cert_\(host).lock" }
 
-    /// Whether Caddy holds the lock, as it does until it has saved the certificate. It refreshes the lock every five seconds, so
-    /// an old one is left from a crash.
-    func isOrdering(_ host: String) -> Bool {
+    /// Caddy refreshes its lock every five seconds, so one of this age is left from a crash.
+    private static let staleLockSeconds: Int64 = 60
+
+    /// Whether Caddy holds the lock, as it does until it has saved the certificate.
+    func isOrdering(_ host: String, now: Int64) -> Bool {
         var status = stat()
         guard stat("\(directory)/\(lockFile(host))", &status) == 0 else { return false }
-        return WallClock.now() - Int64(status.st_mtim.tv_sec) < 60
-            && text(of: lockFile(host))?.contains(Self.marker) != true
+        return now - Int64(status.st_mtim.tv_sec) < Self.staleLockSeconds && !isOwnLock(lockFile(host))
     }
+
+    private func isOwnLock(_ file: String) -> Bool { text(of: file)?.contains(Self.marker) == true }
 
     /// Makes Caddy wait instead of ordering a certificate for a host name. Call this again within ten seconds to keep
     /// the lock.
     func lock(_ host: String, now: Int64) {
-        guard !isOrdering(host) else { return }
+        guard !isOrdering(host, now: now) else { return }
         let (file, date) = (lockFile(host), WallClock.rfc3339(now))
         let text = #"{\#(Self.marker),"updated":"\#(date)"}"#
         try? modify { directory in
@@ -191,7 +204,7 @@ package struct CaddyStorage: Sendable {
     func unlock(except hosts: Set<String>) {
         let kept = Set(hosts.map(lockFile))
         for file in names("locks").map({ "locks/\($0)" }) where !kept.contains(file) {
-            if text(of: file)?.contains(Self.marker) == true { try? modify { unlink("\($0)/\(file)") } }
+            if isOwnLock(file) { try? modify { unlink("\($0)/\(file)") } }
         }
     }
 

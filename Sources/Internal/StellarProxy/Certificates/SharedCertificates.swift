@@ -133,7 +133,8 @@ package actor SharedCertificates {
                     // Do not bring back a certificate that Caddy is renewing, or has just renewed. While Caddy saves a file, its
                     // temporary file makes the set look incomplete.
                     guard place.kind == .certificate, !storage.names(place.path).isEmpty else { return true }
-                    return !storage.isOrdering(place.name) && storage.date(of: place) == here[place]
+                    return !storage.isOrdering(place.name, now: WallClock.now())
+                        && storage.date(of: place) == here[place]
                 }
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
@@ -154,15 +155,19 @@ package actor SharedCertificates {
         guard var ownFiles = storage.read(place), let sharedFiles = files(of: place, keys),
             let own = RenewalSchedule(ownFiles), let shared = RenewalSchedule(sharedFiles)
         else { return nil }
+        let date = ownFiles.written
+        // This does not wait for Caddy's order, which may keep failing until the old certificate has expired.
+        func replace(with files: SharedFiles) throws -> Bool {
+            try storage.write(files, to: place) { storage.date(of: place) == date }
+        }
         if own.start < shared.start {
-            try storage.write(sharedFiles, to: place)
+            guard try replace(with: sharedFiles) else { return nil }
             if own.isReplacedEarly(by: shared) { hasStaleCertificate = true }
             return sharedFiles.written
         }
         guard own.start > shared.start, ownFiles.written < sharedFiles.written else { return nil }
         ownFiles.written = sharedFiles.written &+ 1
-        try storage.write(ownFiles, to: place)
-        return ownFiles.written
+        return try replace(with: ownFiles) ? ownFiles.written : nil
     }
 
     /// The minimum time between restarts for stale certificates, because a CA may revoke many at once.
