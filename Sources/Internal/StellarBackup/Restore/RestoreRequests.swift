@@ -195,7 +195,7 @@ extension BackupSession {
             // An interrupted attempt has left the app without its rollout, host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
-            if files == nil || settings.rollout?.isFirstDeploy == true && settings.hasPendingSteps {
+            if files == nil || settings.awaitsFirstSteps {
                 try plan.add(
                     files == nil ? manifest.dumps(thatFill: volume) : [],
                     to: settings,
@@ -305,6 +305,9 @@ private struct SavedParts {
 }
 
 extension DesiredApp {
+    /// Whether jobs or `pre_start` steps have yet to succeed in the app's first deploy.
+    fileprivate var awaitsFirstSteps: Bool { rollout?.isFirstDeploy == true && hasPendingSteps }
+
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
     var isStuckOnMigratedData: Bool {
         guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
