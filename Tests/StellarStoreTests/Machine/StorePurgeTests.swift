@@ -114,6 +114,20 @@ struct StorePurgeTests {
         #expect(members.map(\.name) == ["a", "c"] && members[0].lostSince == nil && members[1].lostSince != nil)
     }
 
+    @Test func aNodeThatReturnsBeforeItsLossIsWrittenIsNotAbsent() throws {
+        let bench = StoreBench(2)
+        bench.join(0, 1)
+        bench.write("k", "v", at: 1)
+        try bench.receive(.fresh(try bench.takeRuns(1)[0]), at: 0)
+        bench.machines[0].lost("b", now: bench.now(0))
+        bench.machines[0].joined("b", now: bench.now(0), using: &bench.random)
+        bench.drain(0)
+        #expect(bench.machines[0].absentMembers.isEmpty)
+        bench.machines[0].lost("b", now: bench.now(0))
+        bench.drain(0)
+        #expect(bench.machines[0].absentMembers == ["b"])
+    }
+
     /// A member reports that it has a delete; its earlier writes have not arrived, and may be of the same key.
     @Test func thePurgeWaitsForEarlierWritesOfAMember() throws {
         let bench = try deleted()
