@@ -90,8 +90,9 @@ package struct HostFiles: FilesBackend {
     /// Returns all logs on this node, keyed by replica id.
     package func logs() throws -> [String: Log] {
         var logs: [String: Log] = [:]
-        for folder in [ended, containers] {
-            for id in try Disk.names(in: folder) {
+        // In this order, a log that moves while its container is removed is in one of the two listings.
+        for folder in [containers, ended] {
+            for id in try Disk.names(in: folder) where logs[id] == nil {
                 let path = SlotFiles(directory: "\(folder)/\(id)").log
                 if access(path, F_OK) == 0 { logs[id] = Log(path: path, isEnded: folder == ended) }
             }

@@ -109,10 +109,20 @@ package struct ReplicaLogs: Sendable {
             return [ReplicaLog(events: files.events, about: selections, on: cluster.own.id, span)]
         }
         let runs = Set(selections.flatMap(latestRuns).map(\.container.description))
-        return try files.logs().filter { id, log in
-            runs.contains(id)
-                || ContainerID(id).map { id in selections.contains { isWanted(id, log, by: $0) } } ?? false
-        }.sorted { $0.key < $1.key }.map { ReplicaLog($0.key, on: cluster.own.id, at: $0.value.path, span) }
+        func find() throws -> [String: HostFiles.Log] {
+            try files.logs().filter { id, log in
+                runs.contains(id)
+                    || ContainerID(id).map { id in selections.contains { isWanted(id, log, by: $0) } } ?? false
+            }
+        }
+        func open(_ logs: [String: HostFiles.Log]) -> [ReplicaLog] {
+            logs.sorted { $0.key < $1.key }.map { ReplicaLog($0.key, on: cluster.own.id, at: $0.value.path, span) }
+        }
+        // A log moves when its container is removed, which can hide it from the search or from the reader.
+        let found = try find()
+        let opened = open(found)
+        let current = try find()
+        return current == found ? opened : open(current)
     }
 
     /// The latest run of each selected job, and of each selected service whose `pre_start` step has not succeeded.
