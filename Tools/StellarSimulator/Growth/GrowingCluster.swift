@@ -153,11 +153,13 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
             let command = nextCommand(for: random.oneIn(5) ? anyApp() : contested, in: views[side])
             untouched = untouched.filter { $0.id.app != command.app }
             let node = random.pick(sides[side])
-            let interrupts = checks.apps(on: node)[command.app]?.rollout != nil
+            let before = checks.apps(on: node)[command.app]
+            let interrupts = before?.rollout != nil
             let succeeded = if case .success = try send(command, to: node) { true } else { false }
             cluster.run(for: .seconds(5))
             // A command that fails may still be recorded, for example if it only could not wait for a replica.
-            if succeeded || checks.replicas(listedBy: node) != views[side].replicas {
+            let hasNewVersion = checks.apps(on: node)[command.app]?.latestRevision != before?.latestRevision
+            if succeeded || hasNewVersion || checks.replicas(listedBy: node) != views[side].replicas {
                 views[side].apply(command.change, to: command.app, interrupts: interrupts)
                 entries.append(
                     GrowthModel.Entry(app: command.app, change: command.change, side: side, interrupts: interrupts)
@@ -194,8 +196,10 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         let others = checks.processes.filter { $0.id.app != app || !named.contains($0.id.service) }
         let nodes = Set(checks.singles(of: app).values)
         let old = model.apps[app]
+        // A deploy stays paused if a service was stopped while it waited for a node.
+        let interrupts = checks.apps(on: 0)[app]?.rollout != nil
         try send(command, to: anyNode()).get()
-        model.apply(command.change, to: app)
+        model.apply(command.change, to: app, interrupts: interrupts)
         try settle()
         try checks.checkUndisturbed(others)
         guard let old else {

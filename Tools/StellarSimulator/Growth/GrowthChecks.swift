@@ -167,8 +167,9 @@ struct GrowthChecks {
     /// Checks that the history of an app reports a deploy that lost a conflict.
     func checkLostDeployIsReported(of app: String) throws {
         guard let store = cluster.lives[0]?.daemon?.store, let desired = apps(on: 0)[app] else { return }
-        guard AppHistory(of: app, in: store).lost(in: desired).isEmpty else { return }
-        throw Violation(text: "a deploy of \(app) was lost without an alert")
+        // The nodes can agree on the winner before the loser's history has arrived.
+        let isReported = cluster.run(within: .seconds(60)) { !AppHistory(of: app, in: store).lost(in: desired).isEmpty }
+        guard isReported else { throw Violation(text: "a deploy of \(app) was lost without an alert") }
     }
 
     /// Checks that an app that has survived its deletion reports that, and gets its history back.
