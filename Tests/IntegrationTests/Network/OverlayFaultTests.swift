@@ -33,7 +33,8 @@ struct OverlayFaultTests {
             #expect(listed.claims.allSatisfy { $0.route == nil || $0.route?.problem == nil }, "\(listed)")
             for node in cluster.nodes { try await node.sctl("apps", "delete", node.name) }
             try await isForgottenAndBack(cluster.nodes[2], in: cluster)
-            try await isRemoved(cluster.nodes[1])
+            // Only the first node is known to have finished restoring its rules.
+            try await isRemoved(first)
         }
     }
 
