@@ -70,5 +70,8 @@ struct NameResolverTests {
         let options = LeadingOptions.extract(from: &arguments)
         #expect(options == LeadingOptions(name: "x", files: ["a", "b"]))
         #expect(arguments == ["-a", "host", "logs", "-f", "web"])
+        arguments = ["deploy", "--pull", "-f", "a", "web"]
+        #expect(LeadingOptions.extract(from: &arguments) == LeadingOptions(trailing: "-f 'a' "))
+        #expect(arguments == ["deploy", "--pull", "-f", "a", "web"])
     }
 }

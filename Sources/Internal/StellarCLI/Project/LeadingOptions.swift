@@ -1,7 +1,7 @@
 import StellarCompose
 import StellarPlatform
 
-/// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`, or anywhere in a deploy.
+/// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
 ///
 /// They are parsed separately, because `-f` and `-p` have other meanings after some commands.
 struct LeadingOptions: Equatable {
@@ -12,6 +12,8 @@ struct LeadingOptions: Equatable {
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
+    /// The same options after `up` or `deploy`, as text for ``repeated(in:)``. The command parses them itself.
+    var trailing = ""
 
     var projectOptions: ComposeProject.Options {
         ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
@@ -23,7 +25,7 @@ struct LeadingOptions: Equatable {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
         ]
-        let words = options.flatMap { flag, values in values.map { "\(flag) \($0.shellQuoted) " } }.joined()
+        let words = options.flatMap { flag, values in values.map { "\(flag) \($0.shellQuoted) " } }.joined() + trailing
         guard !words.isEmpty else { return message }
         let parts = message.split(separator: "sctl ", omittingEmptySubsequences: false)
         return parts.dropFirst().reduce(String(parts[0])) { text, part in
@@ -35,6 +37,7 @@ struct LeadingOptions: Equatable {
 
     /// After these commands, the options mean the same as before them.
     private static let deployCommands = ["up", "deploy"]
+    private static let flags: [Substring] = ["-p", "--project-name", "-f", "--file", "--env-file", "--profile"]
 
     /// Removes the options from a command line, and returns them.
     static func extract(from arguments: inout [String]) -> LeadingOptions {
@@ -52,7 +55,13 @@ struct LeadingOptions: Equatable {
                 index += 1
                 continue
             }
+            let length = parts.count == 2 ? 1 : 2
             switch parts[0] {
+            // Removing these could turn a service into the optional value of an option, as in `--pull -f FILE web`.
+            case let flag where isDeploy && flags.contains(flag):
+                options.trailing += "\(flag) \(value.shellQuoted) "
+                index += length
+                continue
             case "-p", "--project-name": options.name = value
             case "-f", "--file": options.files.append(value)
             case "--env-file": options.envFiles.append(value)
@@ -61,7 +70,7 @@ struct LeadingOptions: Equatable {
                 index += CommandTopics.takesNext(word) || word == "--progress" ? 2 : 1
                 continue
             }
-            arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
+            arguments.removeSubrange(index..<index + length)
         }
         return options
     }
