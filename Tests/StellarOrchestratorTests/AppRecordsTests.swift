@@ -59,6 +59,14 @@ struct AppRecordsTests {
         )
     }
 
+    @Test func theLaterConfirmedStateWinsInAnyOrder() {
+        let current = revision(1, desired("v1"))
+        let states = [2, 3].map { entry(Tables.confirmed.storeKey("demo"), desired("v1").encoded, $0) }
+        for others in [states, states.reversed()] {
+            #expect(AppRecords(revision: current, others: others)?.entries == [current, states[1]])
+        }
+    }
+
     /// Merges in two orders, which must agree.
     private func merged(_ revision: StoreEntry, _ others: [StoreEntry]) throws -> DesiredApp {
         let merged = try #require(try AppRecords(revision: revision, others: others)?.merged())

@@ -46,7 +46,8 @@ package struct AppRecords: Sendable, Hashable {
         command = revision
         let rows = others.compactMap(Tables.volumeClaims.row).filter { $0.value.volume.app == revision.key.key }
         let current = Set(VolumeCatalog(rows.map(\.value)).claims)
-        claims = rows.filter { current.contains($0.value) }.map(\.entry).sorted { $0.key < $1.key }
+        claims = rows.filter { current.contains($0.value) }.map(\.entry)
+            .sorted { ($0.key, AppVersion.Write($0)) < ($1.key, AppVersion.Write($1)) }
         guard revision.value != nil else { return }
         var statuses: [AppVersion.Write: (rank: RolloutStatusKey.Rank, entry: StoreEntry)] = [:]
         var commands = [revision]
@@ -62,7 +63,7 @@ package struct AppRecords: Sendable, Hashable {
             } else if Tables.choices.key(of: entry)?.parent == app {
                 choices.append(entry)
             } else if Tables.confirmed.key(of: entry) == app {
-                confirmed = entry
+                if confirmed.map({ AppVersion.Write($0) < write }) ?? true { confirmed = entry }
             } else if let replica = Tables.placements.key(of: entry), replica.app == app {
                 guard placements[replica].map({ AppVersion.Write($0) < write }) ?? true else { continue }
                 placements[replica] = entry
