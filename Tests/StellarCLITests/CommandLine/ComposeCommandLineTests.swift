@@ -9,7 +9,10 @@ private func translate(_ line: String) throws(Failure) -> [String] {
 }
 
 struct ComposeCommandLineTests {
-    @Test(arguments: ["-p qa up --watch", "compose --progress plain -p qa up --watch", "up web --watch -o json -p=qa"])
+    @Test(arguments: [
+        "-p qa up --watch", "--parallel 4 -p qa up --watch", "compose --progress plain -p qa up --watch",
+        "up web --watch -o json -p=qa",
+    ])
     func aRefusalKeepsTheProjectOptions(line: String) async {
         let transcript = Transcript()
         _ = await SctlMain.run(arguments: line.split(separator: " ").map(String.init), console: transcript.console)

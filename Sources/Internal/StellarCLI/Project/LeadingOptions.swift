@@ -67,7 +67,7 @@ struct LeadingOptions: Equatable {
             case "--env-file": options.envFiles.append(value)
             case "--profile": options.profiles.append(value)
             default:
-                index += CommandTopics.takesNext(word) || word == "--progress" ? 2 : 1
+                index += CommandTopics.takesNext(word) || ["--progress", "--parallel"].contains(word) ? 2 : 1
                 continue
             }
             arguments.removeSubrange(index..<index + length)
