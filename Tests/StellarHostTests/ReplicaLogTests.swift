@@ -5,6 +5,8 @@ import StellarLogs
 import StellarTestKit
 import Testing
 
+@testable import DaemonFakes
+@testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarHost
 @testable import StellarState
@@ -58,6 +60,26 @@ import Testing
             log.goOn()
             let new = try await read([log])
             #expect(new == [5001, 5002])
+        }
+    }
+
+    @Test(arguments: [nil, 10, 2000]) func aReaderFollowsALogThatMoves(last: Int?) async throws {
+        try await TemporaryDirectory.with { directory in
+            let files = HostFiles(dataDirectory: directory)
+            let slot = Slot(id: ContainerID(app: "shop", service: "web", replica: 0), service: .sample("web"))
+            let path = try await files.prepare(slot, address: nil).log
+            Self.write(1...3000, to: path)
+            let log = files.log("shop.web.0", on: "a", .init(last: last))
+            try await files.remove("shop.web.0")
+            let earlier = try await read([log])
+            #expect(earlier == Array((1...3000).suffix(last ?? 3000)))
+
+            log.goOn()
+            _ = try await files.prepare(slot, address: nil)
+            Self.write(3001...6000, to: path)
+            try await files.remove("shop.web.0")
+            let later = try await read([log])
+            #expect(later == Array(3001...6000))
         }
     }
 

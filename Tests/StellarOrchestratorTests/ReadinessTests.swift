@@ -193,8 +193,8 @@ struct ReadinessTests {
                 await expectEqual(files.lastLines(slot.id, count: 20, since: start / 1_000_000 - 300), ["running"])
                 try await files.remove(slot.id.description)
             }
-            var reader = LogReader(try #require(try files.logs()["demo.web.0"]).path)
-            let records = reader.next()
+            #expect(try files.logs().map(\.id) == ["demo.web.0"])
+            let records = try await files.log("demo.web.0", on: "a", .init()).next()
             #expect(records.count == 4)
 
             let limit = RetainedLogs.maximumPerService

@@ -9,7 +9,8 @@ package struct LogReader: ~Copyable {
     /// Enough for the timestamp of a file's first record.
     private static let headBytes = 64
 
-    private let path: String
+    /// The paths to try for the newest file, in order.
+    private let paths: [String]
     private var descriptor: Int32 = -1
     private var file: ino_t = 0
     /// The first bytes of the open file.
@@ -21,9 +22,12 @@ package struct LogReader: ~Copyable {
     /// The inode and size of the file at which to stop reading. Inode 0 means that there was no file.
     private var end: (file: ino_t, size: off_t)?
 
-    /// - Parameter path: The path of the newest file.
-    package init(_ path: String) {
-        self.path = path
+    /// - Parameters:
+    ///   - path: The path of the newest file.
+    ///   - otherPath: A second path, if the log's files can be renamed from one to the other while they are read.
+    package init(_ path: String, or otherPath: String? = nil) {
+        // A file can move back between the first two lookups.
+        paths = otherPath.map { [path, $0, path] } ?? [path]
     }
 
     deinit {
@@ -33,13 +37,8 @@ package struct LogReader: ~Copyable {
     /// Stops at the current end of the log until ``goOn()`` is called, because a process can write faster than the log
     /// is read.
     package mutating func stopAtCurrentEnd() {
-        var status = stat()
-        let isThere = stat(path, &status) == 0
-        end = isThere ? (status.st_ino, status.st_size) : (0, 0)
+        end = find(rotated: 0).map { ($0.number, $0.size) } ?? (0, 0)
     }
-
-    /// Opens the oldest file now instead of at the first read, so that it can be read even if it is moved meanwhile.
-    package mutating func holdOpen() { if descriptor < 0 { _ = advance() } }
 
     package mutating func goOn() { end = nil }
 
@@ -113,7 +112,7 @@ package struct LogReader: ~Copyable {
     /// - Returns: Whether there may be more to read.
     private mutating func advance() -> Bool {
         for _ in 0..<Self.maximumTries {
-            let files = Self.files(of: path)
+            let files = listFiles()
             // The last file to read was deleted, so all remaining files are newer.
             if let end, !files.contains(where: { $0.number == end.file }) { return false }
             // If the open file was deleted, it was either the oldest or the whole log was replaced.
@@ -130,20 +129,28 @@ package struct LogReader: ~Copyable {
         return descriptor >= 0 && fstat(descriptor, &status) == 0 && status.st_size > lseek(descriptor, 0, SEEK_CUR)
     }
 
-    private typealias File = (path: String, number: ino_t)
+    private typealias File = (path: String, number: ino_t, size: off_t)
+
+    /// Looks up the file that has been rotated this many times.
+    private func find(rotated count: Int) -> File? {
+        for path in paths {
+            let name = count == 0 ? path : "\(path).\(count)"
+            var status = stat()
+            if stat(name, &status) == 0 { return (name, status.st_ino, status.st_size) }
+        }
+        return nil
+    }
 
     /// Lists the files of a log, oldest first.
     ///
     /// During a rotation, one name is missing and a file may appear under two names.
-    private static func files(of path: String) -> [File] {
+    private func listFiles() -> [File] {
         var (files, missing) = ([File](), 0)
-        for number in 0... {
-            let name = number == 0 ? path : "\(path).\(number)"
-            var status = stat()
-            missing = stat(name, &status) == 0 ? 0 : missing + 1
+        for count in 0... {
+            let found = find(rotated: count)
+            missing = found == nil ? missing + 1 : 0
             guard missing < 2 else { break }
-            guard missing == 0, !files.contains(where: { $0.number == status.st_ino }) else { continue }
-            files.append((name, status.st_ino))
+            if let found, !files.contains(where: { $0.number == found.number }) { files.append(found) }
         }
         return files.reversed()
     }
@@ -179,13 +186,11 @@ extension LogReader {
     /// - Returns: The records of the last `count` lines. If they reach ``maximumLastBytes``, the beginning may be
     ///   missing.
     package mutating func last(_ count: Int, where isWanted: (LogRecord) -> Bool = { _ in true }) -> [LogRecord] {
-        var files = Self.files(of: path)
+        var files = listFiles()
         if let end, let last = files.firstIndex(where: { $0.number == end.file }) { files = Array(files[...last]) }
         // Try the end of the newest file, then that whole file, then all files. The first is usually enough.
         if let newest = files.last {
-            var status = stat()
-            let present = stat(newest.path, &status) == 0 ? Int(status.st_size) : 0
-            let size = end.map { $0.file == newest.number ? Int($0.size) : present } ?? present
+            let size = Int(end.flatMap { $0.file == newest.number ? $0.size : nil } ?? newest.size)
             let tail = size - min(count + 1, size) * Self.usualLine
             for offset in tail > 0 ? [tail, 0] : [0] where open(newest, at: offset) {
                 let found = rest(count, isWanted)

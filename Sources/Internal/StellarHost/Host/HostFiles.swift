@@ -80,24 +80,22 @@ package struct HostFiles: FilesBackend {
     /// The directory with the logs of removed replicas.
     private var ended: String { "\(dataDirectory)/ended" }
 
-    /// The log of a replica.
-    package struct Log: Sendable, Hashable {
-        package var path: String
-        /// Whether the replica has been removed.
-        var isEnded: Bool
-    }
-
-    /// Returns all logs on this node, keyed by replica id.
-    package func logs() throws -> [String: Log] {
-        var logs: [String: Log] = [:]
+    /// Returns the ids of the containers that have a log on this node, and whether each container has been removed.
+    func logs() throws -> [(id: String, isEnded: Bool)] {
+        var logs: [String: Bool] = [:]
         // In this order, a log that moves while its container is removed is in one of the two listings.
         for folder in [containers, ended] {
             for id in try Disk.names(in: folder) where logs[id] == nil {
-                let path = SlotFiles(directory: "\(folder)/\(id)").log
-                if access(path, F_OK) == 0 { logs[id] = Log(path: path, isEnded: folder == ended) }
+                if access(SlotFiles(directory: "\(folder)/\(id)").log, F_OK) == 0 { logs[id] = folder == ended }
             }
         }
-        return logs
+        return logs.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    /// Returns a reader that follows a container's log when the container is removed or created again.
+    func log(_ id: String, on node: String, _ span: ReplicaLog.Span) -> ReplicaLog {
+        let path = SlotFiles(directory: "\(containers)/\(id)").log
+        return ReplicaLog(id, on: node, at: path, or: SlotFiles(directory: "\(ended)/\(id)").log, span)
     }
 
     package func ids() async throws -> [String] {

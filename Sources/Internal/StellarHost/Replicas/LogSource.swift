@@ -29,25 +29,27 @@ final class ReplicaLog: LogSource {
     /// The subjects to include from an event log; empty for all.
     private let selections: [Selection]
     private let path: String
+    private let retainedPath: String?
     private let reader: Mutex<LogReader>
     /// The number of lines to skip before the requested tail; nil until it has been computed.
     private let surplus = Mutex<Int?>(nil)
     /// The maximum number of lines to buffer in memory.
     private static let fewLines = 1000
 
-    init(_ id: String, on node: String, at path: String, _ span: Span) {
+    /// - Parameter retainedPath: Where the log is kept while its container does not exist.
+    init(_ id: String, on node: String, at path: String, or retainedPath: String? = nil, _ span: Span) {
         (self.id, self.node, self.span, selections) = (id, node, span, [])
         self.path = path
-        reader = Mutex(LogReader(path))
+        self.retainedPath = retainedPath
+        reader = Mutex(LogReader(path, or: retainedPath))
         reader.withLock { $0.stopAtCurrentEnd() }
-        // The log of a job run that has just finished is about to move to another directory.
-        if span.last == nil { reader.withLock { $0.holdOpen() } }
     }
 
     /// Creates a reader for a node's event log.
     init(events path: String, about selections: [Selection], on node: String, _ span: Span) {
         (id, self.node, self.span, self.selections) = (nil, node, span, selections)
         self.path = path
+        retainedPath = nil
         reader = Mutex(LogReader(path))
         reader.withLock { $0.stopAtCurrentEnd() }
     }
@@ -59,7 +61,7 @@ final class ReplicaLog: LogSource {
         while true {
             let records = try await blocking { [self] in read() }
             guard !records.isEmpty else { return [] }
-            let starts = id == nil ? [] : LogStarts.read(of: path)
+            let starts = id == nil ? [] : startTimes()
             let wanted = records.filter(isWanted).map { message($0, starts) }
             // Lines are in chronological order, so stop once one is past the end of the range.
             guard wanted.isEmpty else { return wanted }
@@ -94,9 +96,14 @@ final class ReplicaLog: LogSource {
         }
     }
 
+    private func startTimes() -> [Int64] {
+        let starts = LogStarts.read(of: path)
+        return starts.isEmpty ? retainedPath.map(LogStarts.read) ?? [] : starts
+    }
+
     /// Returns the current number of lines.
     private func lines() -> Int {
-        var all = LogReader(path)
+        var all = LogReader(path, or: retainedPath)
         all.stopAtCurrentEnd()
         var count = 0
         while case let records = all.next(), !records.isEmpty {

@@ -109,20 +109,11 @@ package struct ReplicaLogs: Sendable {
             return [ReplicaLog(events: files.events, about: selections, on: cluster.own.id, span)]
         }
         let runs = Set(selections.flatMap(latestRuns).map(\.container.description))
-        func find() throws -> [String: HostFiles.Log] {
-            try files.logs().filter { id, log in
-                runs.contains(id)
-                    || ContainerID(id).map { id in selections.contains { isWanted(id, log, by: $0) } } ?? false
-            }
-        }
-        func open(_ logs: [String: HostFiles.Log]) -> [ReplicaLog] {
-            logs.sorted { $0.key < $1.key }.map { ReplicaLog($0.key, on: cluster.own.id, at: $0.value.path, span) }
-        }
-        // A log moves when its container is removed, which can hide it from the search or from the reader.
-        let found = try find()
-        let opened = open(found)
-        let current = try find()
-        return current == found ? opened : open(current)
+        return try files.logs().filter { log in
+            runs.contains(log.id)
+                || ContainerID(log.id).map { id in selections.contains { isWanted(id, isEnded: log.isEnded, by: $0) } }
+                    ?? false
+        }.map { files.log($0.id, on: cluster.own.id, span) }
     }
 
     /// The latest run of each selected job, and of each selected service whose `pre_start` step has not succeeded.
@@ -132,9 +123,9 @@ package struct ReplicaLogs: Sendable {
     }
 
     /// The log of a removed replica is shown only if the user names that replica, or if no selected replica is left.
-    private func isWanted(_ id: ContainerID, _ log: HostFiles.Log, by selection: Selection) -> Bool {
+    private func isWanted(_ id: ContainerID, isEnded: Bool, by selection: Selection) -> Bool {
         guard selection.contains(id) else { return false }
-        guard log.isEnded, selection.replica == nil, let desired = cache.current.apps[selection.app] else {
+        guard isEnded, selection.replica == nil, let desired = cache.current.apps[selection.app] else {
             return true
         }
         return !desired.assignment.entries.contains { selection.contains($0.slot) }

@@ -8,9 +8,6 @@ import SwiftProtobuf
 import Synchronization
 
 /// Reads the output of a job run on this node.
-///
-/// The log file moves whenever an attempt's container is created or removed. So the reader looks for the
-/// file repeatedly, and continues after the time of the last record that it sent.
 package struct RunLog {
     package typealias Send = (JobsLogsResponse) async throws -> Void
 
@@ -20,9 +17,6 @@ package struct RunLog {
 
     private var run: JobRun
     private let files: HostFiles
-    private var file: (path: String, attempt: Int, reader: ReplicaLog)?
-    /// The time of the last record sent, in nanoseconds since 1970.
-    private var lastSent: Int64?
 
     package init(of run: JobRun, files: HostFiles) {
         self.run = run
@@ -40,42 +34,27 @@ package struct RunLog {
                 "\(Self.maximumReaders) clients are already reading job logs on this node"
             )
         }
-        try await sendNewRecords(follows: follows, to: send)
-        while follows, run.state == .running {
+        // A deleted app of the same name may have left an older log with this container id.
+        let start = min(max(run.startedAt, 0), 9_000_000_000) * 1_000_000_000
+        let log = files.log(run.container.description, on: run.node, .init(since: start))
+        if follows { log.goOn() }
+        var hasOutput = false
+        while true {
+            while case let records = try await log.next(), !records.isEmpty {
+                hasOutput = true
+                try await send(.with { $0.records = records })
+            }
+            guard follows, run.state == .running else { break }
             try await clock.sleep(for: Self.period)
             guard let latest = store.get(run.key, from: Tables.jobRuns) else {
                 throw StellarError(.aborted, "the job was deleted during run \(run.number)")
             }
             run = latest
-            try await sendNewRecords(follows: follows, to: send)
         }
-        // Look once more, in case the file moved between finding it and opening it.
-        try await sendNewRecords(follows: follows, to: send)
-        if lastSent == nil, !run.output.isEmpty {
+        if !hasOutput, !run.output.isEmpty {
             return try await send(JobsLogsResponse(storedLinesOf: run, because: "the log has been deleted"))
         }
         try await send(.with { $0.run = JobsRun(run) })
-    }
-
-    private mutating func sendNewRecords(follows: Bool, to send: Send) async throws {
-        try await drain(to: send)
-        let container = run.container.description
-        guard let path = try files.logs()[container]?.path, path != file?.path || run.attempt != file?.attempt else {
-            return
-        }
-        // A deleted app of the same name may have left an older log with this container id.
-        let start = min(max(run.startedAt, 0), 9_000_000_000) * 1_000_000_000
-        let reader = ReplicaLog(container, on: run.node, at: path, .init(since: lastSent.map { $0 + 1 } ?? start))
-        if follows { reader.goOn() }
-        file = (path, run.attempt, reader)
-        try await drain(to: send)
-    }
-
-    private mutating func drain(to send: Send) async throws {
-        while let records = try await file?.reader.next(), let last = records.last {
-            lastSent = last.nanoseconds
-            try await send(.with { $0.records = records })
-        }
     }
 }
 
