@@ -123,6 +123,7 @@ struct StorePurgeTests {
         bench.machines[0].joined("b", now: bench.now(0), using: &bench.random)
         bench.drain(0)
         #expect(bench.machines[0].absentMembers.isEmpty)
+        #expect(bench.disks[0].image.members.map(\.lostSince) == [nil])
         bench.machines[0].lost("b", now: bench.now(0))
         bench.drain(0)
         #expect(bench.machines[0].absentMembers == ["b"])

@@ -15,7 +15,7 @@ extension StoreMachine {
         }
         for key in transaction.removals { contents.remove(key) }
         commitVectors(transaction, now: now)
-        for (node, member) in transaction.members { members[node] = member }
+        commitMembers(transaction, now: now)
         commitQuarantine(transaction)
         if let ages = transaction.ages {
             (self.ages, agesWritten) = (ages, transaction.agesTaken ?? now.monotonic)
@@ -34,6 +34,18 @@ extension StoreMachine {
             nextProbe = min(nextProbe, now.monotonic + probeWait)
         }
         if isBehind { plan.want(nil, at: now.monotonic + configuration.gapTimeout, isForGap: true) }
+    }
+
+    private mutating func commitMembers(_ transaction: StoreTransaction, now: StoreTime) {
+        var outdated: [StoreMember] = []
+        for (node, member) in transaction.members {
+            members[node] = member
+            // The node may have returned or failed while its record was being written.
+            if let member, (member.lostSince == nil) != alive.contains(node) {
+                outdated.append(record(of: node, now: now))
+            }
+        }
+        if !outdated.isEmpty { effects.append(.store(.members(outdated.sorted { $0.name < $1.name }))) }
     }
 
     private mutating func commitVectors(_ transaction: StoreTransaction, now: StoreTime) {

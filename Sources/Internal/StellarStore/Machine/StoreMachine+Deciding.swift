@@ -195,7 +195,7 @@ extension StoreMachine {
         guard node != name, members[node] == nil, transaction.members[node] == nil,
             members.count + transaction.members.count < StoreLimits.members
         else { return }
-        transaction.members[node] = StoreMember(name: node, lostSince: alive.contains(node) ? nil : ran(now: now))
+        transaction.members[node] = record(of: node, now: now)
     }
 
     /// Applies a snapshot. A local entry that the peer's vector covers but the peer lacks was deleted, and its

@@ -218,10 +218,13 @@ package struct StoreMachine: Sendable {
         effects.append(.store(.members([StoreMember(name: node, lostSince: ran(now: now))])))
     }
 
-    /// The members that are down or have left. A node's record can still say so if it returned while that was being written.
-    package var absentMembers: [String] {
-        members.values.filter { $0.lostSince != nil && !alive.contains($0.name) }.map(\.name).sorted()
+    /// Returns the record that a member should have now.
+    func record(of node: String, now: StoreTime) -> StoreMember {
+        StoreMember(name: node, lostSince: alive.contains(node) ? nil : ran(now: now))
     }
+
+    /// The members that are down or have left.
+    package var absentMembers: [String] { members.values.filter { $0.lostSince != nil }.map(\.name).sorted() }
 
     /// Stops waiting for a node that is gone for good. Its writes are kept.
     package mutating func forget(_ node: String) {
