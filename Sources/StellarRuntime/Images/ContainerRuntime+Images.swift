@@ -69,14 +69,14 @@ extension ContainerRuntime {
             // A push verifies one platform of an index, so the others could name another app's blobs or snapshots.
             if target.kind == .index, let name = ImageReference(record.name), name.isPushed {
                 guard try await hasBlob(image.manifest.configuration.digest, for: name.domain) else { return nil }
-                var diffIDs: [String?] = []
+                var diffIDs: [ContentDigest?] = []
                 for layer in image.manifest.layers {
                     guard let blob = try await store.info(layer.digest), blob.isAvailable(to: name.domain) else {
                         return nil
                     }
-                    diffIDs.append(blob.labels[ContentLabels.uncompressed])
+                    diffIDs.append(blob.verifiedDiffID)
                 }
-                isVerified = diffIDs == image.configuration.diffIDs.map { $0.description }
+                isVerified = diffIDs == image.configuration.diffIDs.map(Optional.some)
             }
             if let top = image.configuration.chainID {
                 let unpacker = Unpacker(store: store, snapshotter: snapshotter, name: record.name)

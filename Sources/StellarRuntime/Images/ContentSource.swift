@@ -80,4 +80,8 @@ extension ContainerdContentInfo {
         let sources = labels.keys.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
         return sources.isEmpty || sources.contains { $0 == domain || ImageReference.owner(ofDomain: $0) == nil }
     }
+
+    /// The diff ID that unpacking this layer has produced; nil if it has not been unpacked. That a layer's digest equals a diff ID
+    /// proves nothing, because a chain ID is also a digest, of a text that anyone can upload as a layer.
+    var verifiedDiffID: ContentDigest? { labels[ContentLabels.uncompressed].flatMap { ContentDigest($0) } }
 }

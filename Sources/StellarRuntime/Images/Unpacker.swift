@@ -65,7 +65,7 @@ struct Unpacker: Sendable {
                 // An existing snapshot counts only if this layer is known to unpack to it. Otherwise a configuration could
                 // name the layers of another app's image, and get their files.
                 let exists = try await has(target)
-                if exists, try await isVerified(layer, diffID: diffID) { return }
+                if exists, try await store.info(layer.digest)?.verifiedDiffID == diffID { return }
                 starting()
                 if try await make(target, on: parent, from: layer, diffID: diffID, evenIfItExists: exists) { return }
             }
@@ -74,12 +74,6 @@ struct Unpacker: Sendable {
                 "layer \(layer.digest) of image \(name): another client keeps creating and removing its snapshot"
             )
         }
-    }
-
-    /// Whether the layer has been unpacked with this result. That its digest equals `diffID` proves nothing, because a chain ID
-    /// is also a digest, of a text that anyone can upload as a layer.
-    private func isVerified(_ layer: Descriptor, diffID: ContentDigest) async throws -> Bool {
-        try await store.info(layer.digest)?.labels[ContentLabels.uncompressed] == diffID.description
     }
 
     /// - Returns: false if the snapshotter reports that the target exists.
@@ -148,13 +142,21 @@ struct Unpacker: Sendable {
         request.diff.mediaType = MediaType.unpacked(layer.mediaType)
         request.mounts = mounts
         // No deadline: a layer of many gigabytes on a slow disk takes long, and a crash of containerd ends the call.
-        let response: ContainerdDiffApplyResponse = try await store.call(
-            DiffMethod.apply,
-            request,
-            timeout: nil,
-            naming: thing
-        )
-        return response.applied.digest
+        do {
+            let response: ContainerdDiffApplyResponse = try await store.call(
+                DiffMethod.apply,
+                request,
+                timeout: nil,
+                naming: thing
+            )
+            return response.applied.digest
+        } catch let error as StellarError where error.code == .unknown {
+            // containerd passes on the errors of Go's archive/tar only as text.
+            guard ["unexpected EOF", "invalid tar header"].contains(where: { error.message.contains($0) }) else {
+                throw error
+            }
+            throw ImageError(.corrupt, "\(thing) is not a complete tar archive; build the image again")
+        }
     }
 
     private func remove(_ key: String) async {

@@ -1,6 +1,5 @@
 import FoundationEssentials
 import Glibc
-import Logging
 import StellarCore
 import StellarSystem
 import StellarTestKit
@@ -11,61 +10,11 @@ import Testing
 /// Pulls from Debian's docker-registry into a real containerd, verified with ctr.
 @Suite(.requires(.root, .containerd, .registry, .busybox), .serialized, .timeLimit(.minutes(10)))
 struct PullTests {
-    /// The environment of a test.
-    struct Setting {
-        let containerd: TestContainerd
-        let registry: TestRegistry
-        let runtime: ContainerRuntime
-        /// For images and files.
-        let directory: String
-
-        /// Checks that finished pulls left no lease, partial content or unfinished snapshot.
-        func expectNothingLeft(sourceLocation: SourceLocation = #_sourceLocation) async throws {
-            let leases = try await containerd.ctr("leases", "ls", "-q")
-            #expect(leases.isEmpty, "leases: \(leases)", sourceLocation: sourceLocation)
-            let active = try await containerd.ctr("content", "active").split(separator: "\n").dropFirst()
-            #expect(active.isEmpty, "ingests: \(active)", sourceLocation: sourceLocation)
-            let snapshots = try await containerd.ctr("snapshots", "ls")
-            #expect(!snapshots.contains("extract-"), "\(snapshots)", sourceLocation: sourceLocation)
-        }
-    }
-
-    private func with(
-        authentication: TestRegistry.Authentication = .none,
-        tls: Bool = false,
-        _ body: (Setting) async throws -> Void
-    ) async throws {
-        try await TemporaryDirectory.with { directory in
-            try await TestRegistry.with(authentication: authentication, tls: tls) { registry in
-                try await TestContainerd.with { containerd in
-                    let runtime = ContainerRuntime(
-                        address: containerd.address,
-                        namespace: containerd.namespace,
-                        logger: Logger(label: "test")
-                    )
-                    let setting = Setting(
-                        containerd: containerd,
-                        registry: registry,
-                        runtime: runtime,
-                        directory: directory
-                    )
-                    do {
-                        try await body(setting)
-                    } catch {
-                        await runtime.close()
-                        throw error
-                    }
-                    await runtime.close()
-                }
-            }
-        }
-    }
-
     /// containerd's root is on a loop device. A copy of the device's file has only the blocks that the kernel has written, like a
     /// disk after a power cut.
     @Test(.requires(.loop), arguments: ["overlayfs", "native"])
     func aPulledImageSurvivesAPowerCut(snapshotter: String) async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             let containerd = setting.containerd
             let root = "\(containerd.directory)/root"
             let disk = "\(setting.directory)/disk"
@@ -109,7 +58,7 @@ struct PullTests {
 
     @Test(arguments: ImageBuilder.Compression.allCases)
     func pulledImagesWorkWithCtr(_ compression: ImageBuilder.Compression) async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = try await ImageBuilder.busybox(
                 command: ["/bin/cat", "/etc/motd"],
                 further: [[.init("etc/motd", .text("below\n"))], [.init("etc/motd", .text("hello from above\n"))]]
@@ -186,7 +135,7 @@ struct PullTests {
     }
 
     @Test func concurrentPullsShareTheirLayers() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             let shared: [ImageBuilder.Entry] = [.init("shared", .random(8 << 20))]
             var names: [String] = []
             for number in 0..<4 {
@@ -242,7 +191,7 @@ struct PullTests {
     }
 
     @Test func cancelledPullLeavesNothingAndTheNextSucceeds() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: (0..<4).map { [.init("file\($0)", .random(6 << 20))] })
             builder.command = ["/x"]
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "big")
@@ -269,7 +218,7 @@ struct PullTests {
     }
 
     @Test func cancelledPullDoesNotDisturbAnother() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: [[.init("file", .random(6 << 20))]])
             builder.command = ["/x"]
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "big")
@@ -296,7 +245,7 @@ struct PullTests {
     }
 
     @Test func pullSucceedsAfterAContainerdCrash() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: (0..<3).map { [.init("file\($0)", .random(6 << 20))] })
             builder.command = ["/x"]
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "big")
@@ -325,7 +274,7 @@ struct PullTests {
     }
 
     @Test func theLeaseHoldsASnapshotOfAnotherPull() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: [[.init("file", .text("shared"))]])
             builder.command = ["/x"]
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "shared")
@@ -363,7 +312,7 @@ struct PullTests {
 
     @Test(arguments: [false, true])
     func partialContentIsResumed(_ isSpoilt: Bool) async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: [[.init("file", .random(3 << 20))]])
             builder.command = ["/x"]
             builder.compression = .none
@@ -391,99 +340,8 @@ struct PullTests {
         }
     }
 
-    /// containerd shares blobs between its namespaces, such as Stellar's and Docker's.
-    @Test func aRegistryMustHaveALayerThatAnotherProgramHolds() async throws {
-        try await with { setting in
-            var builder = ImageBuilder(layers: [[.init("file", .text("private"))]])
-            builder.command = ["/x"]
-            let built = try await builder.build(in: setting.directory)
-            let name = try await built.push(to: setting.registry, "claim")
-            let layer = built.layout.path(of: built.layers[0])
-            let hash = "\(built.layers[0])".dropFirst("sha256:".count)
-            let served = "\(setting.registry.storage)/docker/registry/v2/blobs/sha256/\(hash.prefix(2))/\(hash)/data"
-            let forge = """
-                ctr -a \(setting.containerd.address) -n moby content ingest --expected-digest sha256:\(hash) layer < \(layer)
-                head -c $(stat -c %s \(layer)) /dev/zero > \(served)
-                """
-            try await ChildProcess.check("sh", ["-ec", forge])
-            // The first attempt must not leave the layer for the second.
-            for _ in 1...2 {
-                let error = await #expect(throws: StellarError.self) { try await setting.runtime.pull(name) }
-                #expect(error?.message.contains("is corrupt") == true, "\(String(describing: error))")
-            }
-            try await ChildProcess.check("cp", [layer, served])
-            try await setting.runtime.pull(name)
-            try await setting.expectNothingLeft()
-        }
-    }
-
-    @Test func aForgedChainIDDoesNotGiveAnotherAppsFiles() async throws {
-        try await with { setting in
-            let victim = try await ImageBuilder(layers: ["a", "b"].map { [.init($0, .random(100))] })
-                .build(in: "\(setting.directory)/victim")
-            _ = try await setting.runtime.loadImage(from: victim.layout.directory, as: "bank.pushed.stellar/web:1")
-            let layout = OCILayout(directory: "\(setting.directory)/forged")
-            try layout.create()
-            try TemporaryDirectory.write(victim.diffIDs.joined(separator: " ").utf8, to: "\(setting.directory)/text")
-            let layer = try await layout.add(
-                file: "\(setting.directory)/text",
-                mediaType: "application/vnd.oci.image.layer.v1.tar"
-            )
-            try layout.writeIndex(await manifest(of: layer, diffID: layer.digest, in: layout))
-            let error = await #expect(throws: StellarError.self) {
-                try await setting.runtime.loadImage(from: layout.directory, as: "shop.pushed.stellar/web:1")
-            }
-            #expect(error?.message.contains("unexpected EOF") == true, "\(String(describing: error))")
-        }
-    }
-
-    private func manifest(
-        of layer: OCILayout.Descriptor,
-        diffID: String,
-        in layout: OCILayout
-    ) async throws -> OCILayout.Descriptor {
-        let configuration = try await layout.add(
-            [
-                "os": "linux", "architecture": .string(Platform.current.architecture),
-                "rootfs": ["type": "layers", "diff_ids": [.string(diffID)]],
-            ],
-            mediaType: "application/vnd.oci.image.config.v1+json"
-        )
-        return try await layout.add(
-            ["schemaVersion": 2, "config": configuration.json, "layers": [layer.json]],
-            mediaType: "application/vnd.oci.image.manifest.v1+json"
-        )
-    }
-
-    @Test func anUnverifiedPlatformDoesNotGiveAnotherAppsImage() async throws {
-        try await with { setting in
-            let runtime = setting.runtime
-            var builder = ImageBuilder(layers: [[.init("file", .random(100))]])
-            builder.platforms = [ImageBuilder.platform]
-            let victim = try await builder.build(in: "\(setting.directory)/victim")
-            let honest = try await runtime.loadImage(from: victim.layout.directory, as: "bank.pushed.stellar/web:1")
-            try await expectNotNil(runtime.image(honest.name))
-
-            builder.platforms = ["linux/s390x"]
-            let own = try await builder.build(in: "\(setting.directory)/own")
-            let index = try await own.layout.add(
-                ["schemaVersion": 2, "manifests": [own.manifests[0].json, victim.manifests[0].json]],
-                mediaType: MediaType.ociIndex
-            )
-            try own.layout.writeIndex(index)
-            let forged = try await runtime.loadImage(
-                from: own.layout.directory,
-                as: "shop.pushed.stellar/web:1",
-                options: PullOptions(platforms: [Platform(os: "linux", architecture: "s390x")])
-            )
-            try await expectNil(runtime.image(forged.name))
-            let saved = try #require(try await runtime.blobs(ofImage: forged.name)).map(\.digest.description)
-            #expect(saved.contains(own.layers[0]) && !saved.contains(victim.layers[0]))
-        }
-    }
-
     @Test func credentialsAndCertificatesAreUsed() async throws {
-        try await with(authentication: .basic, tls: true) { setting in
+        try await PullFixture.with(authentication: .basic, tls: true) { setting in
             var builder = ImageBuilder(layers: [[.init("file", .text("x"))]])
             builder.command = ["/x"]
             let registry = setting.registry
@@ -537,7 +395,7 @@ struct PullTests {
     }
 
     @Test func failedPullsReportTheReason() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             let (runtime, registry) = (setting.runtime, setting.registry)
             var builder = ImageBuilder(layers: [[.init("file", .random(100_000))]])
             builder.platforms = ["linux/s390x", "linux/arm/v5"]
@@ -593,7 +451,7 @@ struct PullTests {
         try await FakeRegistry.with { _ in
             FakeRegistry.Response(200, hangAfter: 0)
         } _: { silent in
-            try await with { setting in
+            try await PullFixture.with { setting in
                 let states = Recorded<[PullProgress.State]>([])
                 let pull = Task {
                     try await setting.runtime.pull("\(silent.host)/app") { report in
@@ -610,7 +468,7 @@ struct PullTests {
 
     /// containerd itself takes zstd only under the OCI's type.
     @Test func zstdLayersWorkWithDockerMediaType() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = ImageBuilder(layers: [[.init("file", .text("x"))]])
             (builder.command, builder.format, builder.compression) = (["/x"], .docker, .zstd)
             let name = try await builder.build(in: setting.directory).push(to: setting.registry, "docker/zstd")
@@ -621,7 +479,7 @@ struct PullTests {
 
     /// After a tag is pushed again, both images keep a name, and deleting the tag removes both.
     @Test func anImageWithADigestStaysWhenItsTagMoves() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             let (runtime, registry) = (setting.runtime, setting.registry)
             func push(_ text: String) async throws -> String {
                 var builder = ImageBuilder(layers: [[.init("file", .text(text))]])
@@ -654,7 +512,7 @@ struct PullTests {
     }
 
     @Test func ctrImagesAreReusedAndUnpackedForOtherSnapshotters() async throws {
-        try await with { setting in
+        try await PullFixture.with { setting in
             var builder = try await ImageBuilder.busybox()
             builder.labels = ["from": "archive"]
             let built = try await builder.build(in: setting.directory)
