@@ -74,7 +74,9 @@ extension Verb {
         guard let app else { return failure }
         let isMissing = try? await withCluster { try await $0.existingApp(app) == nil }
         guard isMissing == true else { return failure }
-        failure.notes.append("The app was not created. Any volumes are kept: sctl volumes list")
+        let hasVolumes = try? await withCluster { try await !$0.volumes(of: app).isEmpty }
+        let kept = hasVolumes == false ? "" : " Its volumes are kept: sctl volumes list"
+        failure.notes.append("The app was not created.\(kept)")
         failure.status = SctlExit(error.code)
         return failure
     }
