@@ -19,6 +19,17 @@ struct ComposeCommandLineTests {
         #expect(transcript.error.contains("run: sctl -p 'qa' up -d"), "\(transcript.error)")
     }
 
+    @Test(arguments: [
+        ("--context qa up", "--context 'qa' "), ("pull web --context=qa -p shop", "--context 'qa' -p 'shop' "),
+        ("logs -f web -p qa", "-p 'qa' "), ("exec -u root -p qa db psql -p 5432", "-p 'qa' "),
+        ("run -p 8080 web tool --context x", ""), ("up -- -p x", ""),
+    ])
+    func adviceToDeployKeepsTheOptionsThatTheCommandParses(line: String, kept: String) {
+        var words = line.split(separator: " ").map(String.init)
+        #expect(LeadingOptions.extract(from: &words).repeated(in: "sctl up -d") == "sctl \(kept)up -d")
+        #expect(words.joined(separator: " ") == line)
+    }
+
     @Test func adviceToDeployKeepsTheProjectOptions() {
         var words = ["--env-file", "my staging.env", "-p", "shop-staging", "run", "web"]
         let advice = "To deploy the changes first: sctl up -d web"

@@ -4,10 +4,10 @@ import StellarCore
 /// Rewrites a command line for Docker Compose into one for `sctl`, with ``ComposeEquivalents``.
 struct ComposeCommandLine {
     /// The options with a value that can precede a command's name, or the service of `exec` and `run`. Global ones are not listed.
-    private static let valued: Set = [
-        "-p", "--project-name", "-f", "--file", "--env-file", "--profile", "--progress",
+    static let valued = Set(LeadingOptions.flags).union([
+        "--progress", "--parallel",
         "-e", "--env", "-u", "--user", "-w", "--workdir", "--node", "--publish", "--index", "--entrypoint",
-    ]
+    ])
 
     private var rest: ArraySlice<String>
     private var result: [String] = []

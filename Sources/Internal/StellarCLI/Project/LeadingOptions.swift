@@ -12,15 +12,15 @@ struct LeadingOptions: Equatable {
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
-    /// The same options after `up` or `deploy`, as text for ``repeated(in:)``. The command parses them itself.
+    /// `--context`, and the same options after the command, as text for ``repeated(in:)``. The command parses them itself.
     var trailing = ""
 
     var projectOptions: ComposeProject.Options {
         ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
     }
 
-    /// Adds the options to each `sctl up` and `sctl deploy` in a message. Without them, the advice would deploy the directory's
-    /// default project, which may be production. This edits text, because the daemon gives advice too and cannot know them.
+    /// Adds the options to each `sctl up` and `sctl deploy` in a message. Without them, the advice would deploy the default
+    /// project or cluster, which may be production. This edits text, because the daemon gives advice too and cannot know them.
     func repeated(in message: String) -> String {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
@@ -37,41 +37,65 @@ struct LeadingOptions: Equatable {
 
     /// After these commands, the options mean the same as before them.
     private static let deployCommands = ["up", "deploy"]
-    private static let flags: [Substring] = ["-p", "--project-name", "-f", "--file", "--env-file", "--profile"]
+
+    private enum Kind: Sendable { case name, file, envFile, profile }
+
+    private static let kinds: [String: Kind] = [
+        "-p": .name, "--project-name": .name, "-f": .file, "--file": .file,
+        "--env-file": .envFile, "--profile": .profile,
+    ]
+
+    /// The spellings of the options, each of which takes a value.
+    static var flags: [String] { Array(kinds.keys) }
 
     /// Removes the options from a command line, and returns them.
     static func extract(from arguments: inout [String]) -> LeadingOptions {
         var options = LeadingOptions()
         var index = 0
-        var isDeploy = false
+        var command: String?
         while index < arguments.count, arguments[index] != "--" {
             let word = arguments[index]
-            isDeploy = isDeploy || deployCommands.contains(word)
-            guard isDeploy || word == "compose" || word.hasPrefix("-") else { break }
-            let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            let next = arguments.dropFirst(index + 1).prefix(1).first { $0 == "-" || !$0.hasPrefix("-") }
-            // The parser reports a missing value.
-            guard let value = parts.count == 2 ? String(parts[1]) : next else {
+            guard word.hasPrefix("-") else {
+                // The words after the service belong to the container's command.
+                if command == "exec" || command == "run" { break }
+                if command == nil, word != "compose" { command = word }
                 index += 1
                 continue
             }
-            let length = parts.count == 2 ? 1 : 2
-            switch parts[0] {
-            // Removing these could turn a service into the optional value of an option, as in `--pull -f FILE web`.
-            case let flag where isDeploy && flags.contains(flag):
-                options.trailing += "\(flag) \(value.shellQuoted) "
-                index += length
-                continue
-            case "-p", "--project-name": options.name = value
-            case "-f", "--file": options.files.append(value)
-            case "--env-file": options.envFiles.append(value)
-            case "--profile": options.profiles.append(value)
-            default:
-                index += CommandTopics.takesNext(word) || ["--progress", "--parallel"].contains(word) ? 2 : 1
+            let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            let next = arguments.dropFirst(index + 1).prefix(1).first { $0 == "-" || !$0.hasPrefix("-") }
+            // The parser reports a missing value.
+            guard let value = parts.count == 2 ? parts[1] : next else {
+                index += 1
                 continue
             }
-            arguments.removeSubrange(index..<index + length)
+            let flag = parts[0]
+            if command == nil, let kind = kinds[flag] {
+                options.add(value, as: kind)
+                arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
+                continue
+            }
+            // Removing these could turn a service into the optional value of an option, as in `--pull -f FILE web`.
+            if flag == "--context" || selectsProject(flag, after: command ?? "") {
+                options.trailing += "\(flag) \(value.shellQuoted) "
+            }
+            index += CommandTopics.takesNext(word) || ComposeCommandLine.valued.contains(word) ? 2 : 1
         }
         return options
+    }
+
+    /// After other commands than a deploy, `-f` means `--follow` or `--force`. After `run`, `-p` is a port.
+    private static func selectsProject(_ flag: String, after command: String) -> Bool {
+        guard let kind = kinds[flag] else { return false }
+        return deployCommands.contains(command) || kind == .name && command != "run"
+    }
+
+    private mutating func add(_ value: String, as kind: Kind) {
+        switch kind {
+        case .name: name = value
+        case .file: files.append(value)
+        case .envFile: envFiles.append(value)
+        case .profile: profiles.append(value)
+        }
     }
 }
