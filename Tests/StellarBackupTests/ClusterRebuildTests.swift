@@ -1,5 +1,7 @@
 import FoundationEssentials
+import NIOCore
 import StellarAPI
+import StellarCore
 import StellarRuntime
 import StellarState
 import StellarStore
@@ -60,6 +62,23 @@ struct ClusterRebuildTests {
         }
         #expect(attempts == ["web", "broken", "db", "web", "broken"])
         #expect(queue.failures.map(\.app) == ["broken"])
+    }
+
+    @Test func aRestoredImageCannotReadTheBlobsOfAnother() async throws {
+        try await TemporaryDirectory.with { directory in
+            let blobs = ["shop", "bank"].map { SavedImages.Blob(digest: .sha256(Array($0.utf8)), size: 4) }
+            let file = try BlobFile(BlobLayout(blobs, keeping: Set(blobs)), in: directory)
+            try await file.write(ByteBuffer(string: "shopbank"), at: 0)
+            func read(_ blob: SavedImages.Blob) async throws -> String {
+                var text = ""
+                let descriptor = Descriptor(mediaType: "", digest: blob.digest, size: blob.size)
+                try await SavedImageSource(file: file, digests: [blobs[0].digest])
+                    .read(descriptor, from: 0, idle: {}) { text += String(decoding: $0, as: UTF8.self) }
+                return text
+            }
+            try await expectEqual(read(blobs[0]), "shop")
+            await #expect(throws: StellarError.self) { try await read(blobs[1]) }
+        }
     }
 
     @Test func blobsAreLocatedAndBadSizesRefused() throws {

@@ -67,7 +67,8 @@ extension ContainerRuntime {
             }
             var isVerified = true
             // A push verifies one platform of an index, so the others could name another app's blobs or snapshots.
-            if target.kind == .index, let name = ImageReference(record.name), name.isPushed {
+            // The target's media type comes from the client, and does not show whether it is an index.
+            if image.manifestDescriptor.digest != target.digest, let name = ImageReference(record.name), name.isPushed {
                 guard try await hasBlob(image.manifest.configuration.digest, for: name.domain) else { return nil }
                 var diffIDs: [ContentDigest?] = []
                 for layer in image.manifest.layers {

@@ -73,7 +73,8 @@ struct ForgedImageTests {
         )
     }
 
-    @Test func anUnverifiedPlatformDoesNotGiveAnotherAppsImage() async throws {
+    @Test(arguments: [MediaType.ociIndex, MediaType.ociManifest])
+    func anUnverifiedPlatformDoesNotGiveAnotherAppsImage(declaredType: String) async throws {
         try await PullFixture.with { setting in
             let runtime = setting.runtime
             var builder = ImageBuilder(layers: [[.init("file", .random(100))]])
@@ -85,8 +86,11 @@ struct ForgedImageTests {
             builder.platforms = ["linux/s390x"]
             let own = try await builder.build(in: "\(setting.directory)/own")
             let index = try await own.layout.add(
-                ["schemaVersion": 2, "manifests": [own.manifests[0].json, victim.manifests[0].json]],
-                mediaType: MediaType.ociIndex
+                [
+                    "schemaVersion": 2, "mediaType": .string(MediaType.ociIndex),
+                    "manifests": [own.manifests[0].json, victim.manifests[0].json],
+                ],
+                mediaType: declaredType
             )
             try own.layout.writeIndex(index)
             let forged = try await runtime.loadImage(

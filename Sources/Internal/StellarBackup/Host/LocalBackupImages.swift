@@ -75,15 +75,17 @@ struct LocalBackupImages: BackupImages {
             progress(UInt64(position), saved.size)
         }
         for image in images {
-            guard let first = saved.blobs(of: image.description).first,
-                let type = saved.images[image.description]?.mediaType
-            else { throw BlobLayout.damaged }
+            let blobs = saved.blobs(of: image.description)
+            guard let first = blobs.first, let type = saved.images[image.description]?.mediaType else {
+                throw BlobLayout.damaged
+            }
             session.step("Unpacking image \(image.unpinned)")
             _ = try await exchange.runtime.receive(
                 image.unpinned,
                 target: Descriptor(mediaType: type, digest: first.digest, size: first.size),
-                from: file,
-                isTrusted: true,
+                from: SavedImageSource(file: file, digests: Set(blobs.map(\.digest))),
+                // The image's index may list another app's image for this cluster's platform.
+                isTrusted: false,
                 options: PullOptions(platforms: exchange.platforms)
             )
         }
@@ -130,7 +132,7 @@ struct BlobLayout: Sendable {
 }
 
 /// A sparse copy of the file of ``SavedImages``. It has no name, so a crash leaves nothing behind.
-final class BlobFile: ContentSource {
+final class BlobFile: Sendable {
     /// Fits in one message to containerd.
     private static let chunkSize: Int64 = 512 << 10
 
@@ -166,12 +168,7 @@ final class BlobFile: ContentSource {
         idle: () -> Void,
         _ sink: (Data) async throws -> Void
     ) async throws {
-        guard let range = layout.ranges[descriptor.digest] else {
-            throw StellarError(
-                .notFound,
-                "the backup has no variant of the image for this platform; push the image again"
-            )
-        }
+        guard let range = layout.ranges[descriptor.digest] else { throw BlobLayout.damaged }
         for start in stride(from: range.lowerBound + offset, to: range.upperBound, by: Int(Self.chunkSize)) {
             idle()
             let chunk = try await blocking {
@@ -181,5 +178,26 @@ final class BlobFile: ContentSource {
             }
             try await sink(chunk)
         }
+    }
+}
+
+/// The blobs that were saved for one image. The file also has those of other apps' images.
+struct SavedImageSource: ContentSource {
+    let file: BlobFile
+    let digests: Set<ContentDigest>
+
+    func read(
+        _ descriptor: Descriptor,
+        from offset: Int64,
+        idle: () -> Void,
+        _ sink: (Data) async throws -> Void
+    ) async throws {
+        guard digests.contains(descriptor.digest) else {
+            throw StellarError(
+                .notFound,
+                "the backup has no variant of the image for this platform; push the image again"
+            )
+        }
+        try await file.read(descriptor, from: offset, idle: idle, sink)
     }
 }
