@@ -82,7 +82,10 @@ struct HostileStreamTests {
                 streams.append(stream)
             }
             try await eventually("the memory of all is limited", every: .milliseconds(10)) {
-                for stream in streams { _ = stream.write(piece[...]) }
+                // Send more than the limit without a pause, because the streams time out.
+                for _ in 0..<12 {
+                    for stream in streams { _ = stream.write(piece[...]) }
+                }
                 return try await cluster.count("drop.tooLarge") > 0
             }
             streams = []

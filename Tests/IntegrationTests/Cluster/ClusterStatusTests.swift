@@ -53,7 +53,6 @@ struct ClusterStatusTests {
                 every: .milliseconds(200)
             ) {
                 () -> String? in
-                let entries = try await status(nodes[1]).map(\.store?.entries)
                 for node in nodes {
                     let rows = try await status(node)
                     guard rows.count == 3, rows.allSatisfy({ $0.store?.synced ?? false && ($0.behind ?? []).isEmpty })
@@ -62,11 +61,10 @@ struct ClusterStatusTests {
                     }
                 }
                 let table = try await nodes[1].run("cluster", "health", "--verbose").output
-                // A node that has just started still adds entries, and the others are then behind for a moment.
-                return try await status(nodes[1]).map(\.store?.entries) == entries ? table : nil
+                // A node that has just started still writes, and the others are then behind for a moment.
+                return table.split(separator: "\n").count { $0.contains(" converged ") } == 3 ? table : nil
             }
             #expect(table.split(separator: "\n").first?.hasPrefix("NAME") ?? false, "\(table)")
-            #expect(table.split(separator: "\n").count { $0.contains(" converged ") } == 3, "\(table)")
 
             // The command reports a dead node, but does not fail or wait for it.
             nodes[2].kill()

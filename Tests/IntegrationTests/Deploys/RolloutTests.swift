@@ -84,7 +84,7 @@ struct RolloutTests {
             try await cluster.form()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             try await first.sctl("apps", "create", "-f", first.file("1.json", app(image, 1)))
-            let file = try first.file("2.json", app(image, 2, time: "3s"))
+            let file = try first.file("2.json", app(image, 2, time: "8s"))
             async let created = first.run("apps", "create", "-f", file)
             try await eventually("a replica has the new version") {
                 let status = try await second.sctl("apps", "inspect", "shop", "-o", "json")

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import StellarAPI
 import StellarStore
 import StellarTestKit
@@ -59,6 +60,8 @@ struct CertificateOrderTests {
                 if node !== first { node.flags += ["--peer", first.address] }
             }
             for node in cluster.nodes.dropLast() { try await node.start() }
+            try await eventually("the second node has joined") { try await first.listed().count == 2 }
+            try await cluster.settle()
             try await first.sctl(
                 "apps",
                 "create",
@@ -204,6 +207,8 @@ struct CertificateOrderTests {
             first.flags = ["--proxy-acme-directory", authority.directory, "--proxy-acme-roots", authority.roots]
             second.flags = first.flags + ["--peer", first.address]
             for node in cluster.nodes { try await node.start() }
+            try await cluster.seeEachOther()
+            try await cluster.settle()
             try await first.sctl("apps", "create", "-f", first.file("shop.json", Self.app("shop", image)))
             func common() async throws -> String? {
                 async let other = certificate("shop.org", second)
@@ -216,12 +221,15 @@ struct CertificateOrderTests {
             // Caddy would ask the CA again in six hours. It reads that time from the storage after a restart.
             try await authority.requestRenewal(of: old)
             let edit = #"s/"_retryAfter": *"[^"]*"/"_retryAfter": "\#((Date() + 12).formatted(.iso8601))"/"#
+            // A running daemon could replace these files during the edit, with the other node's.
+            for node in cluster.nodes { node.daemon?.signal(SIGSTOP) }
             for node in cluster.nodes {
                 let search = ["\(node.dataDirectory)/proxy/storage/certificates", "-name", "shop.org.json"]
                 try await ChildProcess.check("find", search + ["-exec", "sed", "-i", edit, "{}", "+"])
                 let pid = try String(contentsOfFile: "\(node.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
                 try await ChildProcess.check("kill", [String(pid.prefix { $0 != " " })])
             }
+            for node in cluster.nodes { node.daemon?.signal(SIGCONT) }
             try await eventually("both nodes serve the next certificate", within: .seconds(200)) {
                 try await common() ?? old != old
             }
