@@ -193,7 +193,7 @@ struct ReadinessTests {
                 await expectEqual(files.lastLines(slot.id, count: 20, since: start / 1_000_000 - 300), ["running"])
                 try await files.remove(slot.id.description)
             }
-            #expect(try files.logs().map(\.id) == ["demo.web.0"])
+            try expectEqual(files.logs().map(\.id), ["demo.web.0"])
             let records = try await files.log("demo.web.0", on: "a", .init()).next()
             #expect(records.count == 4)
 
