@@ -48,6 +48,14 @@ struct ReplicaStreamTests {
             let top = try await first.sctl("top", "talk").split(separator: "\n").dropFirst()
             #expect(Set(top.compactMap { $0.split(separator: " ").first.map(String.init) }) == Set(places.map(\.id)))
 
+            // A service's history includes its removed replicas, but its tail does not.
+            try await second.sctl("scale", "talk.main=1")
+            try await cluster.settle()
+            try await eventually("the tail has only the remaining replica") {
+                try await first.sctl("logs", "-n", "1", "talk") == "talk.main.0 | three\n"
+            }
+            try await expectValue(first.sctl("logs", "talk")) { $0.contains("talk.main.1 | three") }
+
             // Logs remain available for a while after the app is deleted.
             try await second.sctl("apps", "delete", "talk")
             try await expectValue(first.sctl("logs", there)) { $0.contains("three") }

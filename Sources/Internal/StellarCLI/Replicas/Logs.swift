@@ -14,8 +14,9 @@ struct Logs: AppVerb {
             sctl prints a warning and skips it.
 
             By default, a node keeps 50 MB of logs for each replica, including those of its earlier containers. The \
-            log of a removed replica is kept for up to seven days; name the replica to see it. For a job or a failed \
-            pre_start step, this command shows the latest run. Use 'sctl jobs logs' for earlier runs.
+            log of a removed replica is kept for up to seven days. It is included, except that with -n you must name the \
+            replica. For a job or a failed pre_start step, this command shows the latest run. Use \
+            'sctl jobs logs' for earlier runs.
 
             EXAMPLES:
               sctl logs -f shop                 # Follow the logs of a whole app

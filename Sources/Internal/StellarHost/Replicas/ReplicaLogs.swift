@@ -56,7 +56,7 @@ package struct ReplicaLogs: Sendable {
         let all = await cluster.nodes()
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
         guard !nodes.isEmpty else { throw StellarError(.notFound, "node \(request.node) not found") }
-        let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span) : []
+        let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span, isTail: request.hasLast) : []
         // A deleted app still has events, which a filter may hide. A client may also follow an app before its first deploy.
         let isFiltered =
             request.hasSince || request.hasUntil || !request.node.isEmpty || request.hasLast && request.last == 0
@@ -104,15 +104,17 @@ package struct ReplicaLogs: Sendable {
         }
     }
 
-    private func logs(_ selections: [Selection], _ span: ReplicaLog.Span) throws -> [ReplicaLog] {
+    private func logs(_ selections: [Selection], _ span: ReplicaLog.Span, isTail: Bool) throws -> [ReplicaLog] {
         guard content == .output else {
             return [ReplicaLog(events: files.events, about: selections, on: cluster.own.id, span)]
         }
         let runs = Set(selections.flatMap(latestRuns).map(\.container.description))
         return try files.logs().filter { log in
-            runs.contains(log.id)
-                || ContainerID(log.id).map { id in selections.contains { isWanted(id, isEnded: log.isEnded, by: $0) } }
-                    ?? false
+            guard let id = ContainerID(log.id) else { return false }
+            return runs.contains(log.id)
+                || selections.contains {
+                    $0.contains(id) && (!log.isEnded || showsRemoved(id, for: $0, isTail: isTail))
+                }
         }.map { files.log($0.id, on: cluster.own.id, span) }
     }
 
@@ -122,13 +124,12 @@ package struct ReplicaLogs: Sendable {
             .filter { selection.contains($0.replica) && ($0.trigger != .preStart || $0.state != .succeeded) }
     }
 
-    /// The log of a removed replica is shown only if the user names that replica, or if no selected replica is left.
-    private func isWanted(_ id: ContainerID, isEnded: Bool, by selection: Selection) -> Bool {
-        guard selection.contains(id) else { return false }
-        guard isEnded, selection.replica == nil, let desired = cache.current.apps[selection.app] else {
-            return true
-        }
-        return !desired.assignment.entries.contains { selection.contains($0.slot) }
+    /// Whether to show the log of a removed replica. A rolling update alternates between replica numbers, so a service's history
+    /// would have gaps without them. A tail has the last lines of each replica, so it leaves them out unless no other is left.
+    private func showsRemoved(_ id: ContainerID, for selection: Selection, isTail: Bool) -> Bool {
+        guard selection.replica == nil, let desired = cache.current.apps[selection.app] else { return true }
+        let current = desired.assignment.entries.map(\.slot).filter(selection.contains)
+        return current.isEmpty || !isTail && !id.isTemporary && current.contains { $0.service == id.service }
     }
 
     // MARK: Other nodes
@@ -274,7 +275,7 @@ package struct ReplicaLogs: Sendable {
             if content == .output, cluster.clock.now >= nextSearch {
                 nextSearch = cluster.clock.now + Self.searchPeriod
                 let known = Set(logs.map(\.id))
-                logs += try self.logs(selections, span).filter { !known.contains($0.id) }
+                logs += try self.logs(selections, span, isTail: request.hasLast).filter { !known.contains($0.id) }
             }
             if isQuiet { try await cluster.clock.sleep(for: Self.period) }
         }
