@@ -30,6 +30,25 @@ struct ComposeCommandLineTests {
         #expect(words.joined(separator: " ") == line)
     }
 
+    @Test(arguments: [
+        ("--env-file qa.env rm -f web", ["sctl rm does not support -f", "sctl --env-file 'qa.env' rm --yes"]),
+        ("--context b -p qa kill web", ["sctl --context 'b' -p 'qa' stop web", "sctl --context 'b' -p 'qa' exec web"]),
+        ("-p qa up -V", ["sctl up does not support -V", "run sctl -p 'qa' rm,"]),
+    ])
+    func adviceForAComposeCommandStaysInTheProject(line: String, expected: [String]) async {
+        let transcript = Transcript()
+        _ = await SctlMain.run(arguments: line.split(separator: " ").map(String.init), console: transcript.console)
+        for text in expected { #expect(transcript.error.contains(text), "\(transcript.error)") }
+    }
+
+    @Test func adviceStaysInTheCluster() {
+        let options = LeadingOptions(name: "qa", context: "b")
+        #expect(options.repeated(in: "run: sctl rm shop") == "run: sctl --context 'b' rm shop")
+        for text in ["only sctl can read it", "sctl context list", "(see: sctl volumes move --help)"] {
+            #expect(options.repeated(in: text) == text)
+        }
+    }
+
     @Test func adviceToDeployKeepsTheProjectOptions() {
         var words = ["--env-file", "my staging.env", "-p", "shop-staging", "run", "web"]
         let advice = "To deploy the changes first: sctl up -d web"

@@ -79,7 +79,7 @@ enum ComposeEquivalents {
     private static let readers = listings + ["logs", "events", "ports"]
     private static let others = ["exec", "run", "cp"]
 
-    private static let rows = general + deploys + removals + containers + output
+    private static let rows = general + misplaced + deploys + removals + containers + output
 
     private static let general = [
         Row([""], "--compatibility", "--all-resources", is: .ignore),
@@ -96,14 +96,15 @@ enum ComposeEquivalents {
             "--dry-run",
             is: .advice("To list the replicas that it would affect: sctl ps SERVICE")
         ),
+    ]
+
+    private static let misplaced: [Row] = ["--file", "--env-file", "--profile"].map { option in
         Row(
             others + ["ps", "logs", "start", "stop", "restart", "rm", "scale"],
-            "--file",
-            "--env-file",
-            "--profile",
-            is: .advice("Put it before the command, as in: sctl -f compose.prod.yaml ps")
-        ),
-    ]
+            option,
+            is: .advice("Put it before the command: sctl \(option) VALUE COMMAND")
+        )
+    }
 
     private static let deploys = [
         Row(["deploy"], "--wait converged", is: .use(["--wait", "converged"])),

@@ -31,7 +31,9 @@ package enum SctlMain {
                 }
                 return await dispatch(translated, console: console)
             } catch {
-                return report(error, asJSON: asksForJSON(arguments), to: console)
+                var failure = error
+                failure.notes = failure.notes.map { leading.repeated(in: $0, hasShortNames: true) }
+                return report(failure, asJSON: asksForJSON(arguments), to: console)
             }
         }
     }
@@ -62,7 +64,9 @@ package enum SctlMain {
                         try parse(arguments, path: path, own: own)
                     }
                 }
-                guard let failure else { return .ok }
+                guard var failure else { return .ok }
+                failure.messages = failure.messages.map { LeadingOptions.current.repeated(in: $0) }
+                failure.notes = failure.notes.map { LeadingOptions.current.repeated(in: $0) }
                 let runsCommand = path == ["exec"] || path == ["run"]
                 return report(
                     runsCommand ? failure.besideCommand : failure,
@@ -124,9 +128,6 @@ package enum SctlMain {
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {
-        var failure = failure
-        failure.messages = failure.messages.map(LeadingOptions.current.repeated)
-        failure.notes = failure.notes.map(LeadingOptions.current.repeated)
         console.note(asJSON ? JSONNode(failure.json).text(indented: false) : failure.text)
         return failure.status
     }

@@ -44,7 +44,7 @@ struct Exec: Verb {
         try options.check(words)
         guard !words.isEmpty else { throw ValidationError("you must specify a service and a command") }
         guard !CommandOptions.command(words).isEmpty else {
-            throw ValidationError("the command is missing; for a shell: sctl exec \(words[0]) sh")
+            throw ValidationError("the command is missing; for a shell, add sh after \(words[0])")
         }
     }
 
