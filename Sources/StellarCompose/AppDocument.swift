@@ -29,9 +29,10 @@ package struct AppDocument: Sendable {
     ) throws(ComposeError) -> [AppDocument] {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
         let environment = options.environment ?? ProcessInfo.processInfo.environment
+        let envFiles = options.chosenEnvFiles(in: environment)
         func absolute(_ path: String) -> String { path.isAbsolutePath ? path : "\(directory)/\(path)" }
         func reader() -> ProjectReader {
-            let named = options.files.filter { $0 != "-" } + options.envFiles + options.allowedPaths
+            let named = options.files.filter { $0 != "-" } + envFiles + options.allowedPaths
             return ProjectReader(
                 allowing: named.filter { !$0.isEmpty }.map(absolute),
                 standardInput: options.standardInput,
@@ -77,7 +78,7 @@ package struct AppDocument: Sendable {
         loader.projectName = options.name
         loader.profiles = options.profiles
         loader.services = options.services
-        loader.envFiles = options.envFiles
+        loader.envFiles = envFiles
         return [translate(loader.load(), reader: files)]
     }
 

@@ -18,7 +18,7 @@ public struct ComposeProject: Sendable {
         public var name: String?
         /// The profiles to enable (`--profile`).
         public var profiles: [String]
-        /// The files to read variables from (`--env-file`). The default is `.env`.
+        /// The files to read variables from (`--env-file`). The default is those in `COMPOSE_ENV_FILES`, or else `.env`.
         public var envFiles: [String]
         /// The variables that the project can read. They override those of ``envFiles``. nil means this process's environment.
         public var environment: [String: String]?
@@ -46,6 +46,12 @@ public struct ComposeProject: Sendable {
             self.envFiles = envFiles
             self.environment = environment
             self.allowedPaths = allowedPaths
+        }
+
+        /// The files that the user chose, with the option or with its variable.
+        func chosenEnvFiles(in environment: [String: String]) -> [String] {
+            guard envFiles.isEmpty else { return envFiles }
+            return environment["COMPOSE_ENV_FILES", default: ""].split(separator: ",").map(String.init)
         }
     }
 

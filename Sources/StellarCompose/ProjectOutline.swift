@@ -15,15 +15,17 @@ package struct ProjectOutline: Sendable {
     /// Finds the project as a deploy does. It asks no questions, and does not read standard input.
     package static func load(in directory: String, options: ComposeProject.Options) -> ProjectOutline {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
-        let typed = (options.files + options.envFiles).map { LexicalPath.absolute($0, in: directory) }
+        let environment = options.environment ?? ProcessInfo.processInfo.environment
+        let envFiles = options.chosenEnvFiles(in: environment)
+        let typed = (options.files + envFiles).map { LexicalPath.absolute($0, in: directory) }
         var loader = ComposeLoader(
             workingDirectory: directory,
-            environment: options.environment ?? ProcessInfo.processInfo.environment,
+            environment: environment,
             files: ProjectReader(allowing: typed)
         )
         loader.paths = options.files
         loader.projectName = options.name
-        loader.envFiles = options.envFiles
+        loader.envFiles = envFiles
         return loader.outline()
     }
 }
