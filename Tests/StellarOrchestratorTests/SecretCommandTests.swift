@@ -93,7 +93,7 @@ struct SecretCommandTests {
         }
     }
 
-    @Test func anEmptyUploadDoesNotReplaceAValue() async throws {
+    @Test(arguments: ["", "\n"]) func anEmptyUploadDoesNotReplaceAValue(blank: String) async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps
             func deploy(_ bytes: [UInt8]) async throws {
@@ -110,7 +110,7 @@ struct SecretCommandTests {
             try await deploy([65])
             try await plan(empty: [])
             await #expect(throws: (any Error).self) { try await plan(empty: ["pw"]) }
-            let error = await #expect(throws: AppError.self) { try await deploy([]) }
+            let error = await #expect(throws: AppError.self) { try await deploy(Array(blank.utf8)) }
             #expect(error?.message.contains("demo.pw") == true)
             try expectEqual(value(on: apps), [65])
         }

@@ -278,7 +278,9 @@ public struct Deployment: Sendable {
     private func check() async throws -> ApplicationPlanResponse {
         var plan = ApplicationPlanRequest()
         plan.create = request
-        plan.emptySecrets = plan.create.secrets.filter(\.value.isEmpty).keys.sorted()
+        plan.emptySecrets = plan.create.secrets.filter {
+            String(decoding: $0.value, as: UTF8.self).allSatisfy(\.isWhitespace)
+        }.keys.sorted()
         plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
         plan.beforeImport = isBeforeImport
         return try await client.query { try await $0.application.plan(plan) }

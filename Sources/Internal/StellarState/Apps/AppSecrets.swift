@@ -183,9 +183,10 @@ extension AppSecrets {
     package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App
     {
         var random = input.random
+        func isBlank(_ bytes: [UInt8]) -> Bool { String(decoding: bytes, as: UTF8.self).allSatisfy(\.isWhitespace) }
         for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
-            // CI systems pass a secret that they cannot find as an empty variable.
-            if bytes.isEmpty, value(of: name, version: versions[name])?.bytes.isEmpty == false {
+            // CI systems pass a secret that they cannot find as an empty variable, or as an empty line.
+            if isBlank(bytes), let old = value(of: name, version: versions[name]), !isBlank(old.bytes) {
                 let advice = "check its variable or file. If you no longer need it, remove it from the app"
                 throw StellarError(.failedPrecondition, "secret \(app).\(name) would become empty; \(advice)")
             }
