@@ -445,7 +445,7 @@ struct RolloutDriver {
             guard check.objections.isEmpty, context.cache.current.versions[name] == version else { return nil }
             return check.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
         }
-        let message = "the rollback waits until it has started, because it may be migrating its data"
+        let message = "the rollback waits for this replica to finish starting, because it may be migrating data"
         while true {
             // This walks the volumes, so it runs only before and after the wait.
             var check = await RollbackCheck(of: desired, failed: failed, context: context)

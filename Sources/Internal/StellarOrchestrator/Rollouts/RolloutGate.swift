@@ -153,7 +153,7 @@ struct RolloutGate: Sendable {
     private func condition(of replica: Replica) -> String {
         guard let status = replica.currentStatus, status.state == .known(.running) else {
             guard let early = earlyStarts[replica.id], early.firstExit != nil else { return "it is not running yet" }
-            return "it exited and will be restarted, because \(early.dependency) may still be starting"
+            return "it exited, and is being retried in case \(early.dependency) was not ready yet"
         }
         guard status.isServing, status.newCheck == nil else {
             // Without a check in the spec, the node runs the image's check or tries the port.
