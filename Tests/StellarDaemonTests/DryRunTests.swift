@@ -9,6 +9,7 @@ import Testing
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 @testable import StellarState
+@testable import StellarStore
 
 @Suite(.timeLimit(.minutes(10)))
 struct DryRunTests {
@@ -50,6 +51,27 @@ struct DryRunTests {
             let response = try? await plan([Service(name: "web", image: "docker.io/library/private:1")], on: nodes)
             #expect((response != nil) == (code == .unavailable))
             _ = try await plan([Service(name: "web", image: "demo.pushed.stellar/web:latest")], on: nodes)
+        }
+    }
+
+    @Test func anAppsImageDoesNotHideALaterOneForAllApps() async throws {
+        try await FakeNodes.with(["n1"]) { nodes in
+            let store = try nodes["n1"].store
+            func push(_ tag: String, _ content: String, at time: Int64) async throws {
+                let digest = "sha256:" + String(repeating: content, count: 64)
+                let image = PushedImage(digest: digest, time: time, isRestricted: false)
+                _ = try await store.write([Tables.pushedImages.put(image, at: tag)])
+            }
+            let app = App(name: "demo", services: [Service(name: "web", image: "docker.io/library/web:2")])
+            let own = "demo.pushed.stellar/web:2"
+            try await push(own, "a", at: 1)
+            try await push("pushed.stellar/web:2", "a", at: 2)
+            try expectEqual(store.preferringPushedImages(in: app).services[0].image, own)
+            try await push("pushed.stellar/web:2", "b", at: 3)
+            let error = await #expect(throws: StellarError.self) { try await plan(app.services, on: nodes) }
+            #expect(error?.message.contains("sctl images push --app demo") == true)
+            try await push(own, "a", at: 4)
+            try expectEqual(store.preferringPushedImages(in: app).services[0].image, own)
         }
     }
 

@@ -264,9 +264,13 @@ extension RegistrySession {
         case 404:
             let what =
                 path.hasPrefix("blobs/") ? "layer \(path.dropFirst(6)) of image \(reference)" : "image \(reference)"
+            // The name of a locally built image also refers to Docker Hub.
+            let push =
+                reference.domain == ImageReference.defaultDomain
+                ? ". If it is a local image, upload it with sctl images push" : ""
             return ImageError(
                 .notFound,
-                "\(what) not found in registry \(endpoint.authority); check the name and the tag"
+                "\(what) not found in registry \(endpoint.authority); check the name and the tag\(push)"
             )
         default:
             let body = try? await transfer.collect(limit: Self.maximumErrorBody)

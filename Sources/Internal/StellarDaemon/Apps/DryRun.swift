@@ -13,7 +13,7 @@ extension Orchestrator {
         note: (String) async throws -> Void
     ) async throws -> AppCommand {
         var spec = try AppSpec(request: request)
-        let app = request.keepImages ? spec.app : context.store.preferringPushedImages(in: spec.app)
+        let app = try request.keepImages ? spec.app : context.store.preferringPushedImages(in: spec.app)
         try Requester.current.checkAccess(to: app)
         for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
             try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")

@@ -33,23 +33,38 @@ extension StoreBackend {
         return Dictionary(pairs) { first, _ in first }
     }
 
+    private func record(of tag: ImageReference) -> PushedImage? { get(tag.description, from: Tables.pushedImages) }
+
     /// The pushed image that a name refers to: the app's own, or else the one for all apps. nil if there is none, or if the
     /// name has a digest.
     package func pushedImage(named name: ImageReference, for app: String?) -> (tag: ImageReference, digest: String)? {
         guard name.digest == nil else { return nil }
         for tag in name.isPushed ? [name] : [app, nil].compactMap(name.pushed(for:)) {
-            if let image = get(tag.description, from: Tables.pushedImages) { return (tag, image.digest) }
+            if let image = record(of: tag) { return (tag, image.digest) }
         }
         return nil
     }
 
     /// Replaces each image name that refers to a pushed image with that image's name. A service with the pull policy `always`
     /// keeps referring to its registry.
-    package func preferringPushedImages(in app: App) -> App {
+    ///
+    /// - Throws: `failedPrecondition` if the app's own image hides a different one that was pushed later for all apps.
+    package func preferringPushedImages(in app: App) throws(StellarError) -> App {
         var app = app
         for (index, service) in app.services.enumerated() where service.pullPolicy != .always {
             guard let name = ImageReference(service.image), let pushed = pushedImage(named: name, for: app.name)
             else { continue }
+            if !name.isPushed, let shared = name.pushed(for: nil).flatMap({ record(of: $0) }),
+                let own = record(of: pushed.tag),
+                shared.digest != own.digest, shared.time > own.time
+            {
+                throw StellarError(
+                    .failedPrecondition,
+                    "\(service.image) is ambiguous: \(app.name) has its own image of that name, and a different one was "
+                        + "pushed later for all apps. Use a new tag, or push the image that you want: "
+                        + "sctl images push --app \(app.name) \(service.image)"
+                )
+            }
             app.services[index].image = pushed.tag.description
         }
         return app
