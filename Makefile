@@ -2,20 +2,14 @@
 
 N ?= 3
 
-# The commit that --version reports (Package.swift).
-ifndef STELLAR_COMMIT
-STELLAR_COMMIT := $(shell scripts/build/commit.sh)
-endif
-export STELLAR_COMMIT
-
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package dist test-vm demo demo-clean lab lab-clean test-unit test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
+.PHONY: help build release clean-release docker-build package dist test-vm demo demo-clean lab lab-clean test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
 	@echo 'make docker-build  does the same in a container; DOCKER=podman or DOCKER=buildah selects another builder'
 	@echo 'make package     builds a .deb and tarballs in dist/'
-	@echo 'make dist        builds a signed release in dist/release; needs STELLAR_RELEASE_URL and STELLAR_SIGNING_KEY'
+	@echo 'make dist        builds a signed release from scratch, in dist/release; needs STELLAR_RELEASE_URL and STELLAR_SIGNING_KEY'
 	@echo 'make build       builds debug binaries in .build/debug'
 	@echo 'make demo        sets up one node on this machine and deploys an example app (root)'
 	@echo 'make demo-clean  removes the demo'
@@ -24,7 +18,7 @@ help:
 	@echo 'make lab-clean   removes the lab'
 	@echo 'make test        runs lint, unit tests, short simulations and the main end-to-end tests, on the debug build (root)'
 	@echo 'make test FULL=1 runs every test, including the fault tests, on the release build (root)'
-	@echo 'make test-unit   runs only the unit tests'
+	@echo 'swift test       runs only the unit tests'
 	@echo 'make test-asan   runs the unit and integration tests with AddressSanitizer (root)'
 	@echo 'make fuzz        runs every fuzz target, or TARGETS="dns yaml", for FUZZ=30 seconds each'
 	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
@@ -48,13 +42,18 @@ release:
 	@scripts/build/release.sh
 
 docker-build:
-	$(or $(DOCKER),docker) build --build-arg STELLAR_COMMIT=$(STELLAR_COMMIT) --output type=local,dest=bin .
+	$(or $(DOCKER),docker) build --build-arg STELLAR_COMMIT=$$(scripts/build/commit.sh) --output type=local,dest=bin .
 
 package: release
 	@scripts/build/package.sh
 
+# A release that may be published reuses nothing from an earlier build.
+clean-release:
+	@rm -rf .build-release .build-release-static
+	@scripts/build/release.sh
+
 # PLATFORMS lists directories with the binaries for other platforms.
-dist: release
+dist: clean-release
 	@rm -rf dist/release
 	@scripts/build/dist.sh dist/release bin $(PLATFORMS)
 
@@ -69,9 +68,6 @@ lab:
 
 lab-clean:
 	@scripts/lab/lab.sh clean
-
-test-unit:
-	@scripts/test/test.py unit
 
 # The test runner needs Python, and installs the other packages itself.
 test:

@@ -2,12 +2,6 @@
 
 import PackageDescription
 
-/// Treats warnings as errors. Set by the project's scripts, so that new compiler warnings cannot break dependents.
-let isStrict = Context.environment["STELLAR_STRICT"] != nil
-
-/// The commit that `--version` reports. The Makefile sets it from `scripts/build/commit.sh`.
-let commit = Context.environment["STELLAR_COMMIT"] ?? ""
-
 /// Set by `scripts/build/release.sh`, whose one optimized build serves both the shipped binaries and the tests.
 let isRelease = Context.environment["STELLAR_RELEASE"] != nil
 
@@ -24,7 +18,7 @@ let swiftSettings: [SwiftSetting] =
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
         .unsafeFlags(noTailCalls, .when(configuration: .release)),
-    ] + (isStrict ? [.treatAllWarnings(as: .error)] : []) + (isRelease ? [.unsafeFlags(["-enable-testing"])] : [])
+    ] + (isRelease ? [.unsafeFlags(["-enable-testing"])] : [])
 
 /// Optimizing test code takes longer than it saves. Only a frontend flag overrides the level on the command line.
 let testSettings = swiftSettings + (isRelease ? [.unsafeFlags(["-Xfrontend", "-Onone"])] : [])
@@ -39,7 +33,7 @@ let shippedPrograms = ["stellar", "sctl", "stellar-log", "stellar-simulator"]
 
 /// A release uses exactly the version that was tested. Packages that embed Stellar can use any compatible one.
 func versions(from tested: Version) -> Range<Version> {
-    commit.isEmpty ? .upToNextMajor(from: tested) : tested..<Version(tested.major, tested.minor, tested.patch + 1)
+    isRelease ? tested..<Version(tested.major, tested.minor, tested.patch + 1) : .upToNextMajor(from: tested)
 }
 
 // Traits that would link the full Foundation (46 MB of ICU) are disabled.
@@ -57,21 +51,42 @@ let dependencies: [Package.Dependency] = [
     .package(url: "https://github.com/swiftlang/swift-subprocess", versions(from: "1.0.2"), traits: []),
 ]
 
-let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+// SwiftPM downloads a package only if one of its uses is enabled, so each use names the trait that needs it.
+let traits: Set<Trait> = [
+    .trait(name: "Libraries", description: "Every library. StellarCore alone needs no trait, and no other package."),
+    .trait(name: "Programs", description: "The stellar and sctl programs.", enabledTraits: ["Libraries"]),
+    .default(enabledTraits: ["Programs"]),
+]
+
+func product(_ name: String, of package: String, for trait: String = "Libraries") -> Target.Dependency {
+    .product(name: name, package: package, condition: .when(traits: [trait]))
+}
+
 // Depend only on DequeModule. All of swift-collections would add 0.5 MB to every binary.
-let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
-let lifecycle = Target.Dependency.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
-let signals = Target.Dependency.product(name: "UnixSignals", package: "swift-service-lifecycle")
-let subprocess = Target.Dependency.product(name: "Subprocess", package: "swift-subprocess")
-let swiftSystem = Target.Dependency.product(name: "SystemPackage", package: "swift-system")
-let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
-let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
-let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
-let asyncAlgorithms = Target.Dependency.product(name: "AsyncAlgorithms", package: "swift-async-algorithms")
-let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
-let hummingbird = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
+let deque = product("DequeModule", of: "swift-collections")
+let lifecycle = product("ServiceLifecycle", of: "swift-service-lifecycle")
+let logging = product("Logging", of: "swift-log")
+let nioCore = product("NIOCore", of: "swift-nio")
+let nioEmbedded = product("NIOEmbedded", of: "swift-nio")
+let nioPosix = product("NIOPosix", of: "swift-nio")
+let protobuf = product("SwiftProtobuf", of: "swift-protobuf")
+let signals = product("UnixSignals", of: "swift-service-lifecycle")
+let subprocess = product("Subprocess", of: "swift-subprocess")
+let swiftSystem = product("SystemPackage", of: "swift-system")
+let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Programs")
+let asyncAlgorithms = product("AsyncAlgorithms", of: "swift-async-algorithms", for: "Programs")
+let httpTypes = product("HTTPTypes", of: "swift-http-types", for: "Programs")
+let hummingbird = product("HummingbirdCore", of: "hummingbird", for: "Programs")
+
+/// Without the condition, SwiftPM would tell a user of StellarCore to install the library.
+func systemLibrary(_ name: String) -> Target.Dependency { .byName(name: name, condition: .when(traits: ["Libraries"])) }
+
+let nghttp2 = systemLibrary("CStellarNghttp2")
+let openSSL = systemLibrary("CStellarOpenSSL")
+let seccomp = systemLibrary("CStellarSeccomp")
+let sqlite = systemLibrary("CStellarSQLite")
+let yaml = systemLibrary("CStellarYAML")
+let zlib = systemLibrary("CStellarZlib")
 
 let internals = "Sources/Internal"
 let tools = "Tools"
@@ -81,17 +96,12 @@ func system(_ name: String, _ pkgConfig: String, apt: String) -> Target {
     .systemLibrary(name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
-func shim(
-    _ name: String,
-    _ dependencies: [Target.Dependency] = [],
-    c: [CSetting] = [],
-    linker: [LinkerSetting] = []
-) -> Target {
+func shim(_ name: String, _ dependencies: [Target.Dependency] = [], linker: [LinkerSetting] = []) -> Target {
     .target(
         name: name,
         dependencies: dependencies,
         path: "Sources/C/\(name)",
-        cSettings: [.define("_GNU_SOURCE")] + c,
+        cSettings: [.define("_GNU_SOURCE")],
         linkerSettings: linker
     )
 }
@@ -121,7 +131,7 @@ let publicLibraries = [
     library(
         "StellarClient",
         [
-            "CStellarZlib", "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+            zlib, "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
             "StellarRPCProtobuf", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
@@ -129,7 +139,7 @@ let publicLibraries = [
     library(
         "StellarGossip",
         [
-            "CStellarOpenSSL", "CStellarZlib", "StellarCore", "StellarInvariants", "StellarLimits", "StellarSystem",
+            openSSL, zlib, "StellarCore", "StellarInvariants", "StellarLimits", "StellarSystem",
             deque, lifecycle,
             logging, nioCore, nioPosix, swiftSystem,
         ]
@@ -137,7 +147,7 @@ let publicLibraries = [
     library(
         "StellarRuntime",
         [
-            "CStellarSeccomp", "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+            seccomp, "CStellarLinux", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
             "StellarSystem", "StellarTransfer", "StellarYAML", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
@@ -182,10 +192,9 @@ let internalLibraries = [
         [
             "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarGateway", "StellarGossip",
             "StellarLogs", "StellarMonitoring", "StellarNet", "StellarHost", "StellarOrchestrator", "StellarPeers",
-            "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", lifecycle, logging, nioCore, nioPosix,
-            protobuf,
-            signals, swiftSystem,
+            "StellarPlanning", "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
+            "StellarState", "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", lifecycle, logging,
+            nioCore, nioPosix, protobuf, signals, swiftSystem,
         ]
     ),
     library(
@@ -193,8 +202,9 @@ let internalLibraries = [
         in: internals,
         [
             "CStellarLinux", "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarHost",
-            "StellarOrchestrator", "StellarPeers", "StellarProxy", "StellarRPC", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarVolumes", logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "StellarOrchestrator", "StellarPeers", "StellarPlanning", "StellarProxy", "StellarRPC", "StellarRuntime",
+            "StellarState", "StellarStore", "StellarSystem", "StellarVolumes", logging, nioCore, nioPosix, protobuf,
+            swiftSystem,
         ]
     ),
     library(
@@ -209,8 +219,8 @@ let internalLibraries = [
         "StellarMonitoring",
         in: internals,
         [
-            "StellarAPI", "StellarAgent", "StellarCore", "StellarHost", "StellarPeers", "StellarProxy",
-            "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, protobuf,
+            "StellarAPI", "StellarAgent", "StellarCore", "StellarHost", "StellarPeers", "StellarPlanning",
+            "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
     library(
@@ -218,8 +228,8 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers",
-            "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem", logging, nioCore,
-            nioPosix, protobuf,
+            "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem",
+            logging, nioCore, nioPosix, protobuf,
         ]
     ),
     library(
@@ -227,16 +237,17 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
-            "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", logging, nioCore, nioPosix, protobuf,
+            "StellarPeers", "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
+            "StellarState", "StellarStore", "StellarSystem", "StellarTransfer", "StellarVolumes", logging, nioCore,
+            nioPosix, protobuf,
         ]
     ),
     library(
         "StellarVolumes",
         in: internals,
         [
-            "CStellarLinux", "StellarAgent", "StellarCore", "StellarPlatform", "StellarRuntime", "StellarState",
-            "StellarSystem", "StellarTransfer", logging, nioCore, swiftSystem,
+            "CStellarLinux", "StellarAgent", "StellarCore", "StellarPlanning", "StellarPlatform", "StellarRuntime",
+            "StellarState", "StellarSystem", "StellarTransfer", logging, nioCore, swiftSystem,
         ]
     ),
     library(
@@ -244,38 +255,42 @@ let internalLibraries = [
         in: internals,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator",
-            "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore", "StellarSystem",
-            logging, nioCore, nioPosix, protobuf, swiftSystem,
+            "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore",
+            "StellarSystem", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
     library(
         "StellarOrchestrator",
         in: internals,
-        ["StellarCore", "StellarState", "StellarStore", "StellarSystem", logging]
+        ["StellarCore", "StellarPlanning", "StellarState", "StellarStore", "StellarSystem", logging]
     ),
     library(
         "StellarAgent",
         in: internals,
-        ["StellarCore", "StellarInvariants", "StellarState", "StellarStore", "StellarSystem", logging]
+        [
+            "StellarCore", "StellarInvariants", "StellarPlanning", "StellarState", "StellarStore", "StellarSystem",
+            logging,
+        ]
     ),
     library(
         "StellarState",
         in: internals,
         [
             "StellarAPI", "StellarCore", "StellarGossip", "StellarInvariants", "StellarLogs", "StellarNet",
-            "StellarStore", "StellarSystem", logging, protobuf,
+            "StellarPlanning", "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
+    library("StellarPlanning", in: internals, ["StellarCore", "StellarStore"]),
     library(
         "StellarStore",
         in: internals,
-        ["CStellarSQLite", "StellarInvariants", "StellarSystem", logging, swiftSystem]
+        [sqlite, "StellarInvariants", "StellarSystem", logging, swiftSystem]
     ),
     library(
         "StellarAPI",
         in: internals,
         [
-            "CStellarVersion", "CStellarZlib", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+            "CStellarVersion", zlib, "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
             logging,
             nioCore, nioPosix, protobuf, swiftSystem,
         ]
@@ -284,7 +299,7 @@ let internalLibraries = [
         "StellarRPC",
         in: internals,
         [
-            "CStellarNghttp2", "CStellarOpenSSL", "StellarInvariants", "StellarLimits", "StellarPlatform", deque,
+            nghttp2, openSSL, "StellarInvariants", "StellarLimits", "StellarPlatform", deque,
             logging, nioCore,
             nioPosix, swiftSystem,
         ]
@@ -293,11 +308,18 @@ let internalLibraries = [
     library(
         "StellarSystem",
         in: internals,
-        ["CStellarCurl", "CStellarOpenSSL", "CStellarLinux", "StellarCore", nioPosix, subprocess, swiftSystem]
+        [
+            "CStellarCurl", openSSL, "CStellarLinux", "StellarCore", "StellarInvariants", nioPosix,
+            subprocess, swiftSystem,
+        ]
     ),
-    library("StellarPlatform", in: internals, ["CStellarOpenSSL", "CStellarShellPipe", swiftSystem]),
-    library("StellarTransfer", in: internals, ["CStellarOpenSSL", "StellarCore", "StellarPlatform"]),
-    library("StellarYAML", in: internals, ["CStellarYAML", "StellarCore"]),
+    library(
+        "StellarPlatform",
+        in: internals,
+        [openSSL, "CStellarShellPipe", "StellarInvariants", swiftSystem]
+    ),
+    library("StellarTransfer", in: internals, [openSSL, "StellarCore", "StellarPlatform"]),
+    library("StellarYAML", in: internals, [yaml, "StellarCore"]),
     library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
     library("StellarInvariants", in: internals, []),
     // A logger process runs for each container, so this target has no dependencies.
@@ -307,8 +329,8 @@ let internalLibraries = [
         in: tools,
         [
             "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
-            "StellarDaemon", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarProxy",
-            "StellarState", "StellarStore", "StellarSystem", logging, nioCore, protobuf,
+            "StellarDaemon", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers", "StellarPlanning",
+            "StellarProxy", "StellarState", "StellarStore", "StellarSystem", logging, nioCore, protobuf,
         ]
     ),
     library("SeededRandom", in: tools, []),
@@ -331,12 +353,12 @@ let cTargets = [
     shim("CStellarLinux"),
     shim(
         "CStellarCrash",
-        ["CStellarZlib"],
+        [zlib],
         linker: [.unsafeFlags(["-Xlinker", "--wrap=pthread_create"], .when(configuration: .release))]
     ),
     shim("CStellarDashboard"),
     shim("CStellarPackaging"),
-    shim("CStellarVersion", c: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
+    shim("CStellarVersion"),
 ]
 
 let testTargets = [
@@ -351,8 +373,8 @@ let testTargets = [
         "DaemonFakes",
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarOrchestrator",
-            "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, protobuf,
+            "StellarPeers", "StellarPlanning", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime", "StellarSimulator",
+            "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, protobuf,
         ]
     ),
     tests("StoreFakes", ["StellarStore", "StellarTestKit", logging]),
@@ -361,7 +383,7 @@ let testTargets = [
         "IntegrationTests",
         [
             "SeededRandom", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarRPC",
-            "StellarRPCProtobuf", "StellarStore", "StellarTestKit", nioCore, protobuf,
+            "StellarRPCProtobuf", "StellarStore", "StellarTestKit", logging, nioCore, protobuf,
         ],
         exclude: ["Formats", "probes", "webapp"]
     ),
@@ -369,9 +391,8 @@ let testTargets = [
         "SimulationTests",
         [
             "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
-            "StellarDaemon", "StellarGossip", "StellarMonitoring", "StellarOrchestrator", "StellarSimulator",
-            "StellarState", "StellarStore",
-            "StellarTestKit", protobuf,
+            "StellarDaemon", "StellarGossip", "StellarMonitoring", "StellarOrchestrator", "StellarPlanning",
+            "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit", protobuf,
         ]
     ),
     tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]),
@@ -379,15 +400,15 @@ let testTargets = [
         "StellarAgentTests",
         [
             "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs",
-            "StellarNet", "StellarOrchestrator", "StellarRPC", "StellarSimulator", "StellarState", "StellarStore",
-            "StellarSystem", "StellarTestKit",
+            "StellarNet", "StellarOrchestrator", "StellarPlanning", "StellarRPC", "StellarSimulator", "StellarState",
+            "StellarStore", "StellarSystem", "StellarTestKit",
         ]
     ),
     tests(
         "StellarBackupTests",
         [
-            "StellarAPI", "StellarBackup", "StellarCore", "StellarRuntime", "StellarState", "StellarStore",
-            "StellarTestKit", nioCore, protobuf,
+            "StellarAPI", "StellarBackup", "StellarCore", "StellarPlanning", "StellarRuntime", "StellarState",
+            "StellarStore", "StellarTestKit", nioCore, protobuf,
         ]
     ),
     tests(
@@ -404,15 +425,16 @@ let testTargets = [
         "StellarDaemonTests",
         [
             "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarHost",
-            "StellarOrchestrator", "StellarPeers", "StellarRPC", "StellarRPCProtobuf", "StellarSimulator",
-            "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", nioCore, protobuf,
+            "StellarOrchestrator", "StellarPeers", "StellarPlanning", "StellarRPC", "StellarRPCProtobuf",
+            "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes",
+            nioCore, protobuf,
         ]
     ),
     tests(
         "StellarGatewayTests",
         [
-            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGateway", "StellarPeers", "StellarRPC",
-            "StellarState", "StellarStore", "StellarTestKit",
+            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGateway", "StellarPeers",
+            "StellarPlanning", "StellarRPC", "StellarState", "StellarStore", "StellarTestKit",
         ]
     ),
     tests(
@@ -425,8 +447,9 @@ let testTargets = [
     tests(
         "StellarMonitoringTests",
         [
-            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarProxy",
-            "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", protobuf,
+            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarPlanning",
+            "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit",
+            protobuf,
         ]
     ),
     tests(
@@ -440,37 +463,38 @@ let testTargets = [
         "StellarHostTests",
         [
             "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs", "StellarNet",
-            "StellarHost", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem",
-            "StellarTestKit", "StellarTransfer", "StellarVolumes", "StoreFakes", logging, nioCore,
+            "StellarHost", "StellarPlanning", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore",
+            "StellarSystem", "StellarTestKit", "StellarTransfer", "StellarVolumes", "StoreFakes", logging, nioCore,
         ]
     ),
     tests(
         "StellarOrchestratorTests",
         [
             "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
-            "StellarGossip", "StellarLogs", "StellarHost", "StellarOrchestrator", "StellarPeers", "StellarRPC",
-            "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes",
+            "StellarGossip", "StellarLogs", "StellarHost", "StellarNet", "StellarOrchestrator", "StellarPeers",
+            "StellarPlanning", "StellarRPC", "StellarSimulator", "StellarState", "StellarStore", "StellarSystem",
+            "StellarTestKit", "StoreFakes",
         ]
     ),
     tests(
         "StellarPeersTests",
         [
             "DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip",
-            "StellarPeers", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore",
-            "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
+            "StellarPeers", "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState",
+            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
         ]
     ),
     tests(
         "StellarProxyTests",
         [
-            "SeededRandom", "StellarCore", "StellarGossip", "StellarNet", "StellarProxy", "StellarRPC", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging,
+            "SeededRandom", "StellarCore", "StellarGossip", "StellarNet", "StellarPlanning", "StellarProxy",
+            "StellarRPC", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging,
         ]
     ),
     tests(
         "StellarRPCTests",
         [
-            "CStellarNghttp2", "CStellarOpenSSL", "SeededRandom", "StellarAPI", "StellarLimits", "StellarRPC",
+            nghttp2, openSSL, "SeededRandom", "StellarAPI", "StellarLimits", "StellarRPC",
             "StellarTestKit",
             logging, nioCore, nioEmbedded, nioPosix, protobuf,
         ],
@@ -486,8 +510,8 @@ let testTargets = [
     tests(
         "StellarStateTests",
         [
-            "StellarAPI", "StellarCore", "StellarNet", "StellarProxy", "StellarRPC", "StellarState", "StellarStore",
-            "StellarSystem", "StellarTestKit", "StoreFakes", logging,
+            "StellarAPI", "StellarCore", "StellarNet", "StellarPlanning", "StellarProxy", "StellarRPC", "StellarState",
+            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging,
         ]
     ),
     tests(
@@ -499,8 +523,8 @@ let testTargets = [
     tests(
         "StellarVolumesTests",
         [
-            "CStellarLinux", "StellarAgent", "StellarCore", "StellarRuntime", "StellarState", "StellarSystem",
-            "StellarTestKit", "StellarTransfer", "StellarVolumes", logging, nioCore,
+            "CStellarLinux", "StellarAgent", "StellarCore", "StellarPlanning", "StellarRuntime", "StellarState",
+            "StellarSystem", "StellarTestKit", "StellarTransfer", "StellarVolumes", logging, nioCore,
         ]
     ),
 ]
@@ -519,25 +543,33 @@ let programsOfTests = [
     "StellarRuntimeTests": ["RunContainer"],
 ]
 
-/// A program of the package in Examples/Embedding. Building it here saves compiling the libraries again for that package.
-func example(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+/// A program that uses the libraries from outside, without `package` access.
+func outsider(_ name: String, in directory: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(
         name: name,
         dependencies: dependencies,
-        path: "Examples/Embedding/Sources/\(name)",
-        packageAccess: false,
-        swiftSettings: [.treatAllWarnings(as: .error)]
+        path: "\(directory)/Sources/\(name)",
+        packageAccess: false
     )
 }
 
-let examples = [
-    example("AttachNamespace", ["StellarCore", "StellarNet"]),
-    example("Autoscaler", ["StellarClient", "StellarCore"]),
-    example("GitDeploy", ["StellarClient", "StellarCompose", "StellarCore"]),
-    example("DeployProject", ["StellarClient", "StellarCompose", "StellarCore"]),
-    example("LoadCompose", ["StellarCompose", "StellarCore"]),
-    example("RunContainer", ["StellarCore", "StellarRuntime"]),
-    example("WatchMembers", ["StellarGossip", lifecycle, logging]),
+let examples = "Examples/Embedding"
+
+/// Targets that exist only if `STELLAR_TARGETS` lists them. Building the examples here saves compiling the libraries again.
+let optionalTargets = [
+    outsider("AttachNamespace", in: examples, ["StellarCore", "StellarNet"]),
+    outsider("Autoscaler", in: examples, ["StellarClient", "StellarCore"]),
+    outsider("GitDeploy", in: examples, ["StellarClient", "StellarCompose", "StellarCore"]),
+    outsider("DeployProject", in: examples, ["StellarClient", "StellarCompose", "StellarCore"]),
+    outsider("LoadCompose", in: examples, ["StellarCompose", "StellarCore"]),
+    outsider("RunContainer", in: examples, ["StellarCore", "StellarRuntime"]),
+    outsider("WatchMembers", in: examples, ["StellarGossip", lifecycle, logging]),
+    outsider(
+        "StellarFuzz",
+        in: "Fuzz",
+        ["CFuzzer", "StellarCLI", "StellarDaemon", "StellarPlanning", logging, nioCore]
+    ),
+    .target(name: "CFuzzer", path: "Fuzz/Sources/CFuzzer"),
 ]
 
 let package = Package(
@@ -545,25 +577,16 @@ let package = Package(
     // Applies to `sctl` and the client libraries, which need 15 for Synchronization. Everything else requires Linux.
     platforms: [.macOS(.v15)],
     products: publicLibraries.map { .library(name: $0.name, targets: [$0.name]) }
-        + executables.map { .executable(name: $0.name, targets: [$0.name]) },
+        + ["stellar", "sctl", "stellar-log"].map { .executable(name: $0, targets: [$0]) },
+    traits: traits,
     dependencies: dependencies,
     targets: publicLibraries + executables + internalLibraries + cTargets + testTargets
 )
 
-// Fuzz/run.sh sets this variable.
-if Context.environment["STELLAR_FUZZ"] != nil {
-    package.products.append(.library(name: "StellarInternals", targets: internalLibraries.map(\.name)))
-}
-
-// Benchmarks/rpc.sh sets this variable.
-if Context.environment["STELLAR_RPC_BENCHMARK"] != nil {
-    package.products.append(.library(name: "StellarRPC", targets: ["StellarRPC"]))
-}
-
 // `swift build` builds either one product or all of them. To build several at once, the scripts list them in STELLAR_TARGETS,
 // which leaves only those targets and their dependencies in the package.
 if let selection = Context.environment["STELLAR_TARGETS"], !selection.isEmpty {
-    package.targets += examples
+    package.targets += optionalTargets
     var pending = selection.split(separator: " ").map(String.init)
     var needed = Set<String>()
     while let name = pending.popLast() {

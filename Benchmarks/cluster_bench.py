@@ -24,7 +24,9 @@ import time
 
 TICK = os.sysconf("SC_CLK_TCK")
 LIMIT = 300
-BUCKET = "bench"
+# The store bucket of custom DNS records, whose keys are their names.
+BUCKET = "stellar.v1.services.nameserver"
+DOMAIN = ".bench.test"
 
 
 def nodes(directory):
@@ -147,7 +149,7 @@ class Databases:
 
     def has(self, database, key):
         query = "SELECT 1 FROM entries WHERE bucket = ? AND key = ?"
-        return database.execute(query, (BUCKET, key)).fetchone() is not None
+        return database.execute(query, (BUCKET, key + DOMAIN)).fetchone() is not None
 
     def seen(self, key, begin):
         """Returns the seconds from `begin` until 99% of the nodes have the key, and until all of them do."""
@@ -164,7 +166,7 @@ class Databases:
         return nearly, now - begin
 
 
-def datastore(protos):
+def nameserver(protos):
     import grpc
     from grpc_tools import protoc
 
@@ -172,30 +174,31 @@ def datastore(protos):
     folder = tempfile.mkdtemp()
     include = os.path.join(os.path.dirname(protoc.__file__), "_proto")
     arguments = ["", "-I" + protos, "-I" + include, "--python_out=" + folder]
-    if protoc.main(arguments + ["stellar/datastore/v1/datastore.proto"]) != 0:
+    if protoc.main(arguments + ["stellar/nameserver/v1/nameserver.proto"]) != 0:
         sys.exit("bench: protoc failed")
     sys.path.insert(0, folder)
-    from stellar.datastore.v1 import datastore_pb2 as messages
+    from stellar.nameserver.v1 import nameserver_pb2 as messages
 
     def client(node):
         channel = grpc.insecure_channel("unix:%s/state/stellar.sock" % node, [("grpc.default_authority", "localhost")])
-        name = "/stellar.services.datastore.v1.Datastore/Set"
+        name = "/stellar.services.nameserver.v1.Nameserver/Create"
         return channel.unary_unary(
-            name, request_serializer=messages.SetRequest.SerializeToString, response_deserializer=lambda data: data
+            name, request_serializer=messages.CreateRequest.SerializeToString, response_deserializer=lambda data: data
         )
 
     return messages, client
 
 
 def writes(directory, protos, count):
-    messages, client = datastore(protos)
+    messages, client = nameserver(protos)
     databases = Databases(directory)
     size = len(databases.open)
     clients = [client(node) for node in nodes(directory)]
     run_id = "%d-" % os.getpid()
 
     def write(call, key):
-        return call.future(messages.SetRequest(bucket=BUCKET, key=key, value=os.urandom(100)))
+        record = messages.Record(type=messages.TXT, value=os.urandom(50).hex())
+        return call.future(messages.CreateRequest(name=key + DOMAIN, records=[record]))
 
     write(clients[0], run_id + "warm").result()
     databases.seen(run_id + "warm", time.monotonic())

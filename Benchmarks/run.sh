@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh: runs all benchmarks (`make bench`). The main results are recorded in Docs/Internals/Benchmarks.md.
+# run.sh: runs all benchmarks (`make bench`). The results are recorded in Docs/Internals/Benchmarks.md.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -11,8 +11,7 @@ for builder in docker docker-classic podman buildah; do
     printf '\n== edit with %s\n' "$builder"
     Benchmarks/edit.sh $builder
 done
-for script in node create compare cluster pull images rpc gossip overlay nat names proxy healing volumes idle backups stalls; do
-    [ -x "Benchmarks/$script.sh" ] || continue
+for script in node create compare cluster pull nat proxy idle backups stalls; do
     printf '\n== %s\n' "$script"
     "Benchmarks/$script.sh"
 done

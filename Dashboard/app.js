@@ -5,7 +5,7 @@ import { chart } from './chart.js';
 import { h } from './dom.js';
 import {
   action, ago, alertRow, appStatus, bytes, capitalize, card, count, duration, empty, lastBackup, logsLink, number, pageHeader,
-  replicaStatus, replicasOf, secondsSince, serviceOf, squares, status, table, urls,
+  replicaStatus, replicasOf, secondsSince, serviceOf, squares, status, table, updateLabel, urls,
 } from './ui.js';
 
 const CHARTS = [
@@ -39,7 +39,7 @@ export function appPage(name) {
   return [
     pageHeader([name, status(appStatus(app))], h('span.urls', urls(app)), canRead && logsLink(name), replicasOf(app).length > 0 && restart(name)),
     alerts.length > 0 && h('div.card', h('ul.rows', alerts.map(alertRow))),
-    app.rollout && rollout(app),
+    app.state === 'updating' && rollout(app),
     h('div.app',
       services(app),
       canRead && h('div.side', history(name, versions), explanation(name)),
@@ -73,10 +73,10 @@ function rollout(app) {
     changing.has(serviceOf(replica)) && !replica.status.former && replicaStatus(replica).tone === 'ok').length;
   const progress = old.length ? `${count(old.length, 'replica')} left to update` : 'Waiting for the new replicas';
   return h('section.card',
-    h('header', h('h2', `Rollout ${app.rollout.state}`), h('span.muted', progress)),
+    h('header', h('h2', updateLabel(app)), h('span.muted', progress)),
     h('div.body',
       h('div.bar', h('div', { style: `width: ${old.length ? (100 * done) / (done + old.length) : 100}%` })),
-      app.rollout.reason && h('p.muted', app.rollout.reason)));
+      app.failure && h('p.muted', app.failure.reason)));
 }
 
 function charts(name, versions) {

@@ -25,7 +25,7 @@ export function overview() {
 
 function summary() {
   const all = problems();
-  const isStarting = state.alerts.some(alert => alert.severity === 'info') || state.apps.some(app => app.rollout);
+  const isStarting = state.alerts.some(alert => alert.severity === 'info') || state.apps.some(app => app.state === 'updating');
   const [tone, title] =
     isStale() ? ['unknown', 'The current state is unknown']
       : all.length ? [all[0].severity, `${count(all.length, 'problem')} ${all.length === 1 ? 'needs' : 'need'} attention`]

@@ -82,15 +82,20 @@ export function replicaStatus({ status: { state: phase, health } }) {
   return health === 'starting' ? { tone: 'info', label: 'Starting' } : { tone: 'ok', label: health ? 'Healthy' : 'Running' };
 }
 
+/** What an app that is updating is doing. */
+export function updateLabel(app) {
+  if (app.waiting_for_node) return 'Waiting for a node';
+  return { rolled_back: 'Rolling back', stopped: 'Stopping the deploy' }[app.failure?.outcome] ?? 'Deploying';
+}
+
 export function appStatus(app) {
   const alert = state.alerts.find(alert => alert.app === app.name);
   if (!app.services.length) return { tone: 'idle', label: 'Stopped' };
-  if (app.rollout?.state === 'running') return { tone: 'info', label: 'Deploying' };
-  if (app.rollout) return { tone: 'warning', label: 'Rollout paused' };
+  if (app.state === 'updating') return { tone: app.failure || app.waiting_for_node ? 'warning' : 'info', label: updateLabel(app) };
   if (app.services.every(replica => replica.status.state === 'unknown')) return { tone: 'unknown', label: 'Unknown' };
   if (alert) return { tone: alert.severity, label: { critical: 'Failing', warning: 'Needs attention', info: 'Starting' }[alert.severity] };
   const isComplete = replicasOf(app).every(replica => ['ok', 'idle'].includes(replicaStatus(replica).tone));
-  return { tone: app.status === 'running' ? 'ok' : isComplete ? 'idle' : 'warning', label: capitalize(app.status ?? '') };
+  return { tone: app.status === 'running' ? 'ok' : isComplete && !app.recent_errors ? 'idle' : 'warning', label: capitalize(app.status ?? '') };
 }
 
 /** The age and size of a volume's last backup. */
@@ -118,21 +123,21 @@ export function urls(app) {
 
 /** After a failed deploy, the failed replica is gone, and its log is no longer part of the app's. */
 function logOf({ kind, subject }) {
-  const app = kind === 'deploy_failed' && state.apps.find(app => app.name === subject);
-  const reason = app ? app.rollback_reason ?? app.rollout?.reason : null;
+  const app = ['deploy_failed', 'deploy_stopped'].includes(kind) && state.apps.find(app => app.name === subject);
+  const reason = app ? app.failure?.reason : null;
   return reason?.match(RegExp(`\\b${subject}\\.[\\w-]+(\\.\\d+)?`))?.[0] ?? subject;
 }
 
 /** A problem, with a link to the place that explains it. */
 export function alertRow(alert) {
-  const hasLog = ['replicas_missing', 'crash_loop', 'job_failed', 'deploy_failed'].includes(alert.kind);
+  const hasLog = ['replicas_missing', 'crash_loop', 'job_failed', 'deploy_failed', 'deploy_stopped'].includes(alert.kind);
   const isAboutNodes = ['node_down', 'partition', 'disk_full', 'node'].includes(alert.kind);
   const details = state.apps.some(app => app.name === alert.app) ? path`#/apps/${alert.app}` : isAboutNodes && '#/nodes';
   return h('li.alert', { class: alert.severity },
     h('span.dot'), h('span.hidden', `${alert.severity}: `), h('span.grow', alert.summary),
     h('span.tools',
       hasLog && logsLink(logOf(alert)),
-      details && details !== location.hash ? h('a.button', { href: details }, 'Details') : !hasLog && h('code', alert.hint)));
+      details && details !== location.hash ? h('a.button', { href: details }, 'Details') : !hasLog && h('code', alert.hint.replaceAll('`', ''))));
 }
 
 // MARK: Actions

@@ -16,9 +16,9 @@ shift || true
 if [ -z "${FUZZ_BIN:-}" ]; then
     ../scripts/build/packages.sh build unit
     echo "fuzz: building, which takes several minutes the first time"
-    # A cached build plan would miss new files in the parent package.
-    STELLAR_FUZZ=1 quietly ../scripts/build/debug.sh --package-path Fuzz --disable-build-manifest-caching -Xswiftc -sanitize=fuzzer
-    export FUZZ_BIN=$PWD/.build/debug/StellarFuzz
+    # The flag also instruments the libraries for coverage.
+    STELLAR_TARGETS=StellarFuzz BUILD_DIRECTORY=.build-fuzz quietly ../scripts/build/debug.sh -Xswiftc -sanitize=fuzzer
+    export FUZZ_BIN=$PWD/../.build-fuzz/debug/StellarFuzz
 fi
 targets=$(env -u FUZZ_TARGET "$FUZZ_BIN")
 for target in "$@"; do grep -qxF "$target" <<< "$targets" || fail "unknown target '$target'; the targets are:" $targets; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# typecheck.sh: type-checks the fuzz targets against $STELLAR_BUILD (.build/debug), which is much faster than building their package.
+# typecheck.sh: type-checks the fuzz targets against $STELLAR_BUILD (.build/debug), which is much faster than building them.
 set -euo pipefail
 source "$(dirname "$0")/../scripts/lib.sh"
 help_if_requested "$@"

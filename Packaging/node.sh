@@ -75,7 +75,6 @@ facts() {
         echo cluster=unknown
     fi
     if has stellar; then echo "binary=$(checksum "$(command -v stellar)")"; fi
-    timeout 30 stellar --version 2> /dev/null | sed -n 's/^stellar version \([^ ]*\).*/version=\1/p'
     if [ -e "$(command -v stellar)-caddy" ]; then echo "caddy=$(checksum "$(command -v stellar)-caddy")"; fi
     if [ "$(command -v stellar)" = /usr/bin/stellar ]; then echo packaged=yes; fi
     for service in caddy stellar stellar-upgrade; do

@@ -1,20 +1,39 @@
 # Functions shared by the scripts. Source this file instead of running it.
 # shellcheck shell=bash disable=SC2034 # The scripts that source this file use its variables.
 
-# Treat compiler warnings as errors (see Package.swift).
-export STELLAR_STRICT=1
-
 # The build whose modules the checks and generators read. The test runner sets it to the one that it tests.
 : "${STELLAR_BUILD:=.build/debug}"
 
 # In a release, the dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
 no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
 
-# swift_build ARGUMENT...: runs `swift build`. With jemalloc and transparent huge pages, the compiler is a tenth faster.
-# Debug information is slow to build, and backtraces have function names without it. Editors build their own index.
+# swift_build DIRECTORY ARGUMENT...: runs `swift build` with DIRECTORY for its files, and treats warnings as errors.
+# With jemalloc and transparent huge pages, the compiler is a tenth faster. Debug information is slow to build, and backtraces
+# have function names without it.
 swift_build() {
+    [ -d "$1/checkouts" ] || retry swift package --scratch-path "$1" resolve || return
     LD_PRELOAD=$(ls /usr/lib/"$(uname -m)"-linux-gnu/libjemalloc.so.2 2> /dev/null || true) MALLOC_CONF=thp:always \
-        swift build -debug-info-format none --disable-index-store "$@"
+        swift build -debug-info-format none -Xswiftc -warnings-as-errors --scratch-path "$@"
+}
+
+# commit_object DIRECTORY: compiles the commit that --version reports into an object file for the linker, and prints its path.
+# The path contains the commit, because SwiftPM links again only if an argument has changed.
+commit_object() {
+    local commit object
+    commit=$(scripts/build/commit.sh)
+    object=$1/commit-$commit.o
+    echo "const char *stellar_commit(void) { return \"$commit\"; }" | clang -c -fPIC -x c -o "$object" - && echo "$object"
+}
+
+# retry COMMAND...: runs a download up to three times, until it succeeds.
+retry() {
+    local pause
+    for pause in 5 20; do
+        "$@" && return
+        echo "the download failed; trying again in $pause seconds" >&2
+        sleep $pause
+    done
+    "$@"
 }
 
 # help_if_requested "$@": if any argument before `--` is -h or --help, prints the calling script's header comment and exits

@@ -31,12 +31,20 @@ jobs:
           apt-get install -y --no-install-recommends make
           scripts/build/packages.sh build unit
       - run: make lint
-      - name: make test-unit
-        # As an ordinary user, so that the tests that need root are skipped.
+      - id: swift
+        run: echo "version=$(swift --version 2>&1 | sha256sum | cut -c1-12)" >> "$GITHUB_OUTPUT"
+      # Each checkout has new modification times, so SwiftPM compiles Stellar again, and reuses the dependencies.
+      - uses: actions/cache@v4
+        with:
+          path: .build
+          key: build-${{ matrix.runner }}-${{ steps.swift.outputs.version }}-${{ hashFiles('Package.swift', 'Sources/C/**') }}
+      - name: swift test, as root
+        run: swift test
+      - name: swift test, as an ordinary user
         run: |
           useradd --create-home tester
           chown -R tester .
-          runuser -u tester -- make test-unit
+          runuser -u tester -- swift test
 
   # The test targets need Linux, so this runs the binary instead.
   macos:

@@ -1,4 +1,5 @@
 # Needs the secret STELLAR_SIGNING_KEY in the environment "release". CONTRIBUTING.md describes a release.
+# No job uses a cache, so that a release is built from scratch.
 name: Release
 
 on:
@@ -79,10 +80,10 @@ jobs:
           KEY: ${{ secrets.STELLAR_SIGNING_KEY }}
           STELLAR_RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
           STELLAR_SIGNING_KEY: /dev/shm/signing-key
-        # With `-o release`, make does not run the build again while the key is present.
+        # With `-o clean-release`, make does not run the build again while the key is present.
         run: |
           (umask 077 && printenv KEY > "$STELLAR_SIGNING_KEY")
-          env -u KEY make -o release dist PLATFORMS="$(echo .build-platforms/*)"
+          env -u KEY make -o clean-release dist PLATFORMS="$(echo .build-platforms/*)"
           rm "$STELLAR_SIGNING_KEY"
       - uses: actions/upload-artifact@v4
         with:

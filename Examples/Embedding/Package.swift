@@ -17,7 +17,7 @@ let lifecycle = Target.Dependency.product(name: "ServiceLifecycle", package: "sw
 let package = Package(
     name: "Embedding",
     dependencies: [
-        .package(name: "stellar", path: "../.."),
+        .package(name: "stellar", path: "../..", traits: ["Libraries"]),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],

@@ -11,7 +11,7 @@ case $1 in
         apps=$(sctl ls --output name)
         if echo "$apps" | grep -qx "$app"; then sctl rm "$app"; fi
         for kind in volumes secrets; do
-            names=$(sctl "$kind" list --output name)
+            names=$(sctl "$kind" list --all-apps --output name)
             for name in $(echo "$names" | grep "^$app\." | sort -u); do sctl "$kind" rm "$name"; done
         done
         ;;

@@ -92,6 +92,20 @@ public struct AppStatus: Sendable, Hashable, Codable {
         }
     }
 
+    /// How and why a deploy or a rollback failed.
+    public struct Failure: Sendable, Hashable, Codable {
+        /// ``DeployError/Outcome/rolledBack`` or ``DeployError/Outcome/stopped``.
+        public var outcome: DeployError.Outcome
+        /// An explanation for the user.
+        public var reason: String
+
+        /// Creates a value, as for a test.
+        public init(outcome: DeployError.Outcome, reason: String) {
+            self.outcome = outcome
+            self.reason = reason
+        }
+    }
+
     /// The app's name.
     public var name: String
     /// The status in one line, such as `running` or `2 of 3 running, 1 unhealthy`.
@@ -100,18 +114,20 @@ public struct AppStatus: Sendable, Hashable, Codable {
     public var replicas: [Replica]
     /// The state of the whole app.
     public var state: AppState
-    /// Why the newest version was rolled back; nil if it was not.
-    public var rollbackReason: String?
-    /// Why the rolling update is paused or being undone.
-    public var rolloutReason: String?
+    /// The failure of the latest deploy or rollback. While the app is still updating, the outcome is not final.
+    public var failure: Failure?
+    /// Whether the app's update continues when a node is back.
+    public var isWaitingForNode = false
     /// When the app was first deployed.
     public var creationTime: Date?
     /// The services whose tags now name another image than the one that they run.
     public var imageUpdates: [String] = []
+    /// The share of requests that got a server error (5xx) in the last five minutes, from 0 to 1.
+    public var errorRate = 0.0
     package var source = SourceMessage(ApplicationApp())
 
     private enum CodingKeys: CodingKey {
-        case name, summary, replicas, state, rollbackReason, rolloutReason, creationTime, imageUpdates
+        case name, summary, replicas, state, failure, isWaitingForNode, creationTime, imageUpdates, errorRate
     }
 
     init(_ app: ApplicationApp) {
@@ -119,10 +135,11 @@ public struct AppStatus: Sendable, Hashable, Codable {
         summary = app.statusSummary
         replicas = app.services.compactMap(Replica.init).sorted { $0.id < $1.id }
         state = app.state
-        rollbackReason = app.rollbackReason.nonEmpty
-        rolloutReason = app.rollout.reason.nonEmpty
+        failure = app.hasFailure ? Failure(outcome: .init(app.failure.outcome), reason: app.failure.reason) : nil
+        isWaitingForNode = app.waitingForNode
         creationTime = app.hasCreatedAt ? app.createdAt.date : nil
         imageUpdates = app.imageUpdates
+        errorRate = app.errorRate
         source = SourceMessage(app)
     }
 
@@ -132,13 +149,13 @@ public struct AppStatus: Sendable, Hashable, Codable {
         summary: String,
         replicas: [Replica] = [],
         state: AppState,
-        rollbackReason: String? = nil
+        failure: Failure? = nil
     ) {
         self.name = name
         self.summary = summary
         self.replicas = replicas
         self.state = state
-        self.rollbackReason = rollbackReason
+        self.failure = failure
     }
 }
 

@@ -22,6 +22,8 @@ extension ClusterClient {
     }
 
     /// Deploys or updates an app that needs no uploads, in the same way as a project.
+    ///
+    /// The numbers of replicas in `app` replace any earlier scaling.
     @discardableResult
     public func deploy(
         app: App,
@@ -56,7 +58,7 @@ extension ClusterClient {
 
     /// Prepares the deploy of an app that needs no uploads.
     ///
-    /// Every service gets the number of replicas that `app` states, which overrides any earlier scaling.
+    /// The numbers of replicas in `app` replace any earlier scaling.
     public func prepare(
         app: App,
         options: DeployOptions = DeployOptions(),
@@ -78,12 +80,23 @@ extension ClusterClient {
         DeployPlan(try await query { try await $0.application.plan(.with { $0.delete.name = name }) })
     }
 
-    /// Deploys an earlier version of an app again. It fails in the same ways as a deploy.
+    /// Returns what ``rollBack(_:to:allowingEmptyVolumes:allowingMigratedData:progress:)`` would do.
+    public func plan(
+        rollingBack app: String,
+        to version: String? = nil,
+        allowingEmptyVolumes: Bool = false
+    ) async throws -> DeployPlan {
+        let request = ApplicationRollbackRequest(app, to: version, allowingEmptyVolumes: allowingEmptyVolumes)
+        return DeployPlan(try await query { try await $0.application.plan(.with { $0.rollback = request }) })
+    }
+
+    /// Deploys an earlier version of an app again, or cancels the deploy in progress. It fails in the same ways as a deploy.
     ///
     /// - Parameters:
     ///   - app: The app's name.
-    ///   - version: A number from ``history(of:)``, or an ID. The default is the last fully deployed version before the current one.
+    ///   - version: A number from ``history(of:)``, or an ID. The default is the latest earlier version that worked.
     ///   - allowingEmptyVolumes: See ``DeployOptions/allowsEmptyVolumes``.
+    ///   - allowingMigratedData: Whether to go back in spite of a ``DeployPlan/migrationRisk``. Otherwise the cluster refuses.
     ///   - progress: Receives the progress.
     /// - Returns: The new entry in the history, and its URLs.
     @discardableResult
@@ -91,31 +104,12 @@ extension ClusterClient {
         _ app: String,
         to version: String? = nil,
         allowingEmptyVolumes: Bool = false,
+        allowingMigratedData: Bool = false,
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        var request = ApplicationRollbackRequest()
-        request.name = app
-        request.version = version ?? ""
-        request.allowEmptyVolumes = allowingEmptyVolumes
+        var request = ApplicationRollbackRequest(app, to: version, allowingEmptyVolumes: allowingEmptyVolumes)
+        request.allowMigratedData = allowingMigratedData
         return try await follow(progress) { try await $0.application.rollbackStream(request, $1) }
-    }
-
-    /// Pauses an app's rolling update.
-    @discardableResult
-    public func pauseRollout(
-        of app: String,
-        progress: @escaping ProgressHandler = { _ in }
-    ) async throws -> DeployResult {
-        try await follow(progress) { try await $0.application.rollout(app, .pause, progress: $1) }
-    }
-
-    /// Resumes an app's rolling update, and waits until it has finished.
-    @discardableResult
-    public func resumeRollout(
-        of app: String,
-        progress: @escaping ProgressHandler = { _ in }
-    ) async throws -> DeployResult {
-        try await follow(progress) { try await $0.application.rollout(app, .resume, progress: $1) }
     }
 
     /// Changes the number of replicas of a service, and waits until the new ones are ready.
@@ -209,10 +203,19 @@ extension ClusterClient {
                 }
             } catch let error as RPCError {
                 guard let result, result.outcome != .succeeded else { throw error }
-                throw DeployError(result, cause: StellarError(rpc: error))
+                throw DeployError(result, cause: error.cause)
             }
             return DeployResult(result ?? ApplicationResult())
         }
+    }
+}
+
+extension ApplicationRollbackRequest {
+    fileprivate init(_ app: String, to version: String?, allowingEmptyVolumes: Bool) {
+        self.init()
+        name = app
+        self.version = version ?? ""
+        allowEmptyVolumes = allowingEmptyVolumes
     }
 }
 

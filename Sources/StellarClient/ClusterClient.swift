@@ -19,10 +19,9 @@ public enum ClusterEndpoint: Sendable, Hashable {
     case login(file: String)
     /// One daemon: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT]`.
     ///
-    /// The default port for `HOST` is 9000. The saved context of the cluster that responds there provides the login.
+    /// The default port for `HOST` is 9000. The saved context of the cluster that responds there provides the login. Root on
+    /// a node of that cluster needs none.
     case address(String)
-    /// A daemon with a certificate from your own CA. The last three values are the paths of PEM files.
-    case mutualTLS(address: String, certificate: String, key: String, authorities: String)
 
     private static func login(at path: String) throws -> LoginFile {
         let bytes: [UInt8]
@@ -30,7 +29,10 @@ public enum ClusterEndpoint: Sendable, Hashable {
             throw StellarError(.invalidArgument, "cannot read the login file: \(error)")
         }
         if let login = LoginFile(String(decoding: bytes, as: UTF8.self)) { return login }
-        throw StellarError(.invalidArgument, "\(path) is not a login file; create one with: sctl cluster access grant")
+        throw StellarError(
+            .invalidArgument,
+            "\(path) is not a login file; create one with: \(Remedy("cluster", "access", "grant"))"
+        )
     }
 
     fileprivate func resolve() throws -> StellarEndpoint {
@@ -39,8 +41,6 @@ public enum ClusterEndpoint: Sendable, Hashable {
         case .context(let name): try .context(name)
         case .login(let path): try .of(Self.login(at: path), path: path)
         case .address(let address): try .known(address)
-        case .mutualTLS(let address, let certificate, let key, let authorities):
-            try StellarEndpoint(address, tls: ClientTLS(certificate: certificate, key: key, authorities: authorities))
         }
     }
 }
@@ -222,13 +222,9 @@ public struct ClusterClient: Sendable {
             return try await connection.use(options: .init(timeout: timeout)) { try await body($0) }
         } catch let error as RPCError where !keepsRPCErrors {
             try Task.checkCancellation()
-            throw StellarError(rpc: error)
+            throw error.cause
         }
     }
-}
-
-extension StellarError {
-    init(rpc error: RPCError) { self.init(.init(rawValue: error.code.rawValue) ?? .unknown, error.message) }
 }
 
 extension APIClient {

@@ -84,8 +84,8 @@ public struct ExecError: Error, Hashable, CustomStringConvertible {
 
     /// Returns nil for any other failure. runc reports the cause only as text.
     fileprivate init?(_ error: RPCError) {
-        guard error.code == .notFound, error.message.hasPrefix("exec: ") else { return nil }
-        status = ["not found", "no such file"].contains { error.message.contains($0) } ? 127 : 126
+        guard error.code == .notFound, error.message.hasPrefix("exec: ") else { return nil }  // why: runc's text
+        status = ["not found", "no such file"].contains { error.message.contains($0) } ? 127 : 126  // why: runc's text
         description = error.message
     }
 }
@@ -120,7 +120,7 @@ public struct ExecProcess: Sendable {
     public func signal(_ number: Int32) async throws { try await send(.with { $0.signal = UInt32(clamping: number) }) }
 
     private func send(_ request: ReplicaExecRequest) async throws {
-        do { try await call.send(request) } catch let error as RPCError { throw StellarError(rpc: error) }
+        do { try await call.send(request) } catch let error as RPCError { throw error.cause }
     }
 }
 

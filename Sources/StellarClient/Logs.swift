@@ -198,7 +198,7 @@ public struct LogLine: Sendable, Hashable, Codable {
 
 /// Something that has happened in the cluster.
 public struct ClusterEvent: Sendable, Hashable, Codable {
-    /// nil if the node is older or newer than this client.
+    /// nil if the node is newer than this client.
     public var type: EventType?
     /// The app, service or replica that the event is about, or a name for the cluster itself.
     public var subject: String

@@ -28,8 +28,8 @@ package struct AppDocument: Sendable {
         options: ComposeProject.Options
     ) throws(ComposeError) -> [AppDocument] {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
-        let environment = options.environment ?? ProcessInfo.processInfo.environment
-        let envFiles = options.chosenEnvFiles(in: environment)
+        let environment = options.variables
+        let envFiles = options.chosenEnvFiles
         func absolute(_ path: String) -> String { path.isAbsolutePath ? path : "\(directory)/\(path)" }
         func reader() -> ProjectReader {
             let named = options.files.filter { $0 != "-" } + envFiles + options.allowedPaths

@@ -48,14 +48,17 @@ public struct ComposeProject: Sendable {
             self.allowedPaths = allowedPaths
         }
 
+        var variables: [String: String] { environment ?? ProcessInfo.processInfo.environment }
+
         /// The files that the user chose, with the option or with its variable.
-        func chosenEnvFiles(in environment: [String: String]) -> [String] {
-            guard envFiles.isEmpty else { return envFiles }
-            return environment["COMPOSE_ENV_FILES", default: ""].split(separator: ",").map(String.init)
+        package var chosenEnvFiles: [String] {
+            envFiles.nonEmpty ?? variables["COMPOSE_ENV_FILES", default: ""].split(separator: ",").map(String.init)
         }
     }
 
     /// The validated app. You can change it before you deploy the project.
+    ///
+    /// If you give a service another number of replicas than the file does, that number replaces any earlier scaling.
     public var app: App
     /// The warnings and notes from loading.
     ///
@@ -111,11 +114,16 @@ public struct ComposeProject: Sendable {
         for source in app.services.flatMap(\.mounts).compactMap(\.contentPath) { _ = try localPath(of: source) }
     }
 
-    /// The app as it is submitted. A service keeps its scale unless the file, or a change to ``app``, sets its replicas.
+    /// The app as it is submitted.
     package var spec: AppSpec {
         var spec = loaded
         spec.app = app
         return spec
+    }
+
+    /// The services whose number of replicas in ``app`` is not the file's.
+    package var servicesWithEditedReplicas: [Service] {
+        app.services.filter { $0.replicas != loaded.app.service(named: $0.name)?.replicas }
     }
 
     /// Leaves out the read-only mounts and the secrets that only other services use.

@@ -15,8 +15,8 @@ package struct ProjectOutline: Sendable {
     /// Finds the project as a deploy does. It asks no questions, and does not read standard input.
     package static func load(in directory: String, options: ComposeProject.Options) -> ProjectOutline {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
-        let environment = options.environment ?? ProcessInfo.processInfo.environment
-        let envFiles = options.chosenEnvFiles(in: environment)
+        let environment = options.variables
+        let envFiles = options.chosenEnvFiles
         let typed = (options.files + envFiles).map { LexicalPath.absolute($0, in: directory) }
         var loader = ComposeLoader(
             workingDirectory: directory,

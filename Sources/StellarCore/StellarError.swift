@@ -41,7 +41,8 @@ public struct StellarError: Error, Sendable, Hashable, Codable, CustomStringConv
     /// The kind of the error.
     public var code: Code
     /// A message for the user that describes the failure and how to fix it.
-    public var message: String
+    public var message: String { didSet { list = nil } }
+    private var list: [String]?
     /// The other node that reported the error, if that is known. It is not sent over the network.
     package var remoteNode: String?
     /// The `errno` of the file operation that failed, if that is the cause.
@@ -52,6 +53,18 @@ public struct StellarError: Error, Sendable, Hashable, Codable, CustomStringConv
         self.code = code
         self.message = message
     }
+
+    /// Creates one error for the failures of independent checks. Its message contains them all.
+    package init(_ code: Code, problems: [String]) {
+        self.init(code, problems.joined(separator: "\nAlso: "))
+        if problems.count > 1 { list = problems }
+    }
+
+    /// The problems that the message describes. A refused deploy can have several.
+    public var problems: [String] { list ?? [message] }
+
+    /// The commands that the message recommends.
+    public var remedies: [Remedy] { Remedy.all(in: message) }
 
     /// The message.
     public var description: String { message }

@@ -212,13 +212,12 @@ public final class ContainerNetwork: Sendable {
             let bridges = try await RouteSession.open { session in
                 NetworkBoundary.openBridges(among: try session.links(), routes: try session.routes())
             }
-            let (reachable, guards) = place.withLock { ($0.reachable, $0.guards) }
+            let guards = place.withLock { $0.guards }
             // Another node of the cluster may run on this host.
             let neighbours = guards.foreign.filter { guards.otherSubnets.contains($0.subnet) }
             try await policy.updateBoundary { boundary in
                 boundary.openBridges = bridges
                 boundary.trustedInterfaces = Set(guards.trustedInterfaces + neighbours.map(\.link))
-                boundary.routed = Set(reachable).subtracting(guards.otherSubnets).sorted()
                 boundary.apiPorts = guards.own == nil ? Set(guards.apiPorts.values) : []
             }
         }

@@ -6,10 +6,8 @@ public struct ContainerNetworkConfiguration: Sendable, Hashable {
     struct Daemon: Sendable, Hashable {
         /// The node's ID, under which its IP addresses are allocated.
         var nodeID: String
-        /// The gRPC address, host:port.
-        var peerAddress: String
-        /// The unix socket, which the plugin prefers to ``peerAddress``: it needs no TLS and no port.
-        var socket: String?
+        /// The path of the daemon's Unix socket.
+        var socket: String
     }
 
     /// The bridge's interface name: 1 to 15 ASCII letters, digits, `-` or `_`, starting with a letter.
@@ -46,11 +44,11 @@ public struct ContainerNetworkConfiguration: Sendable, Hashable {
     }
 
     /// Creates the settings of a cluster node's network.
-    package init(nodeID: String, subnet: IPv4Subnet?, peerAddress: String, socket: String? = nil) {
+    package init(nodeID: String, subnet: IPv4Subnet?, socket: String) {
         bridge = "stellar0"
         self.subnet = subnet
         stateDirectory = "/run/stellar"
-        daemon = Daemon(nodeID: nodeID, peerAddress: peerAddress, socket: socket)
+        daemon = Daemon(nodeID: nodeID, socket: socket)
     }
 
     /// "This network", loopback, multicast and reserved addresses (RFC 6890).

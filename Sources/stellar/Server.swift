@@ -9,8 +9,7 @@ struct Server: AsyncParsableCommand {
         abstract: "Run the Stellar daemon.",
         discussion: """
             Flags override the configuration file. SIGTERM or SIGINT stops the daemon and leaves containers running. \
-            To drain and stop the containers first, send SIGUSR1. Certificate files are reloaded when they change, \
-            and on SIGHUP.
+            To drain and stop the containers first, send SIGUSR1.
 
             Only the common flags are listed here. To see all of them, run 'stellar server --help-hidden'.
 

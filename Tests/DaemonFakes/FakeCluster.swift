@@ -34,14 +34,14 @@ struct FakeClusterNode: Sendable {
     /// Runs nodes that see each other during `body`.
     ///
     /// - Parameters:
-    ///   - keys: each node's keys, by name.
-    ///   - containers: the container ids that each node returns, by name.
+    ///   - keys: each node's keys, by name. The default is a random key.
+    ///   - images: the image names that each node returns, by name.
     ///   - others: Additional members that are not running.
     ///   - limit: The timeout for calls between nodes.
     static func with(
         _ names: [String],
         keys: [String: Keyring] = [:],
-        containers: [String: [String]] = [:],
+        images: [String: [String]] = [:],
         others: [ClusterMember] = [],
         limit: Duration = .seconds(100),
         _ body: ([String: FakeClusterNode]) async throws -> Void
@@ -60,6 +60,7 @@ struct FakeClusterNode: Sendable {
                     } + others
                 )
                 let path = "\(directory)/\(name).json"
+                let keyring = keys[name] ?? Keyring(GossipKey.random())
                 let runtime = ContainerRuntime(address: "\(directory)/none.sock", namespace: "x", logger: silent)
                 let clients = NodeClients(tls: nil, isRemoved: { _ in false }, logger: silent)
                 let database = try await Database.open(path: "\(directory)/\(name).db")
@@ -67,7 +68,7 @@ struct FakeClusterNode: Sendable {
                 let cluster = ClusterOperations(
                     own: Node(id: name, address: address, labels: ["name": name]),
                     gossip: gossip,
-                    keyring: KeyringKeeper(keys[name], file: KeyringFile(path: path), gossip: gossip),
+                    keyring: KeyringKeeper(keyring, file: KeyringFile(path: path), gossip: gossip),
                     store: store,
                     clients: clients,
                     limit: limit
@@ -87,8 +88,9 @@ struct FakeClusterNode: Sendable {
                 ).service
                 let server = RPCServer(
                     services: [
-                        ClusterService(cluster: cluster, health: health, runtime: runtime).service, health.service,
-                        containers[name].map { Self.service(peer, containers: $0) } ?? peer,
+                        ClusterService(cluster: cluster, health: health).service,
+                        health.service,
+                        images[name].map { Self.service(peer, images: $0) } ?? peer,
                     ]
                 )
                 guard let endpoint = HostPort(address) else { throw StartError("no address") }
@@ -122,15 +124,15 @@ struct FakeClusterNode: Sendable {
         }
     }
 
-    /// A node's service for other nodes, with containers.
-    private static func service(_ service: RPCService, containers ids: [String]) -> RPCService {
-        let containers = RPCMethodHandler.unary(StellarMethods.PeerNode.containers.name) {
-            (_: PeerNodeContainersRequest, _: RPCServerCall) async throws -> PeerNodeContainersResponse in
-            .with { $0.containers = ids.map { id in .with { $0.id = id } } }
+    /// A node's service for other nodes, with images.
+    private static func service(_ service: RPCService, images ids: [String]) -> RPCService {
+        let images = RPCMethodHandler.unary(StellarMethods.PeerNode.images.name) {
+            (_: Google_Protobuf_Empty, _: RPCServerCall) async throws -> PeerNodeImagesResponse in
+            .with { $0.images = ids.map { id in .with { $0.id = id } } }
         }
         return RPCService(
             name: service.name,
-            methods: service.methods.filter { $0.name != containers.name } + [containers]
+            methods: service.methods.filter { $0.name != images.name } + [images]
         )
     }
 

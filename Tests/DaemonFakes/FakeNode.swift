@@ -78,6 +78,7 @@ struct NoNode: AppNode {
     func apply(
         _ record: AppRecords,
         _ occasion: Occasion,
+        by requester: Requester,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppOutcome {
         throw Called()
@@ -85,7 +86,11 @@ struct NoNode: AppNode {
 
     func lastLines(of id: ContainerID, since: Int64) -> [String] { [] }
 
-    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+    func perform(
+        _ request: VolumeRequest,
+        by requester: Requester,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
         throw Called()
     }
 

@@ -183,7 +183,7 @@ final class FakeNodes: Sendable {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
             StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
-            StoreBucket.amendments, StoreBucket.choices, StoreBucket.removals,
+            StoreBucket.overrides, StoreBucket.removals,
             StoreBucket.files, StoreBucket.nodes, StoreBucket.volumes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
@@ -303,6 +303,7 @@ final class FakeNodes: Sendable {
         func apply(
             _ record: AppRecords,
             _ occasion: Occasion,
+            by requester: Requester,
             _ progress: @escaping ProgressHandler
         ) async throws -> AppOutcome {
             try await called("apply") { try await $0.apply(record, occasion, progress) }
@@ -316,9 +317,12 @@ final class FakeNodes: Sendable {
             (try? await nodes.local(name).lastLines(of: id, since: since)) ?? []
         }
 
-        func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry]
-        {
-            try await nodes.reach("perform", name).perform(request, progress)
+        func perform(
+            _ request: VolumeRequest,
+            by requester: Requester,
+            _ progress: @escaping VolumeProgressHandler
+        ) async throws -> [StoreEntry] {
+            try await nodes.reach("perform", name).perform(request, by: requester, progress)
         }
 
         private func called(

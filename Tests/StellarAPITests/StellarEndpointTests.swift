@@ -7,17 +7,6 @@ import Testing
 
 @Suite("The daemon's address")
 struct StellarEndpointTests {
-    private func endpoint(
-        _ address: String = "h:1",
-        cert: String? = nil,
-        key: String? = nil,
-        ca: String? = nil,
-        skipVerify: Bool = false
-    ) throws -> StellarEndpoint {
-        let tls = ClientTLS(certificate: cert, key: key, authorities: ca, skipVerification: skipVerify)
-        return try StellarEndpoint(address, tls: tls)
-    }
-
     @Test(
         "Host and port, host alone, IPv6, unix",
         arguments: [
@@ -28,44 +17,25 @@ struct StellarEndpointTests {
         ]
     )
     func addresses(_ text: String, _ address: RPCAddress) throws {
-        try expectEqual(endpoint(text).address, address)
+        try expectEqual(StellarEndpoint(text).address, address)
     }
 
     @Test("Invalid addresses are refused", arguments: ["", "unix://", "h:99999", ":9000:9000"])
     func refused(_ text: String) {
-        #expect(throws: StellarError.self) { try endpoint(text) }
+        #expect(throws: StellarError.self) { try StellarEndpoint(text) }
     }
 
-    @Test("Without files it is plaintext")
-    func plaintext() throws {
-        try expectNil(endpoint().tls)
+    @Test("Only a TCP address needs credentials", arguments: [("h:1", true), ("unix:///s", false), ("ssh://h", false)])
+    func credentials(_ text: String, _ areNeeded: Bool) throws {
+        try expectEqual(StellarEndpoint(text).needsCredentials, areNeeded)
     }
 
-    @Test("A certificate alone verifies the daemon")
-    func certAlone() throws {
-        let tls = try #require(try endpoint(cert: "ca.pem").tls)
-        #expect(tls.trustRoots == .file("ca.pem"))
-        #expect(tls.identity == nil)
-        #expect(!tls.skipVerification)
-    }
-
-    @Test("A certificate with a key is a client certificate, and the system's trust roots are used")
-    func identity() throws {
-        let tls = try #require(try endpoint(cert: "c.pem", key: "k.pem").tls)
-        #expect(tls.trustRoots == .system)
-        #expect(tls.identity == .init(certificateChainFile: "c.pem", privateKeyFile: "k.pem"))
-    }
-
-    @Test("Verification can be skipped with or without a client certificate")
-    func skipVerify() throws {
-        try expectEqual(endpoint(skipVerify: true).tls?.skipVerification, true)
-        try expectEqual(endpoint(cert: "c", key: "k", skipVerify: true).tls?.skipVerification, true)
-    }
-
-    @Test("A CA file works with a client certificate, which requires its key")
-    func authority() throws {
-        try expectEqual(endpoint(cert: "c", key: "k", ca: "ca").tls?.trustRoots, .file("ca"))
-        #expect(throws: StellarError.self) { try endpoint(cert: "c", ca: "ca") }
-        #expect(throws: StellarError.self) { try endpoint(key: "k") }
+    @Test("A node's certificate is presented only to nodes of its cluster")
+    func nodeCertificate() throws {
+        let node = NodeCertificate(owner: AccessIdentity(cluster: "c", role: .node, name: "a"), directory: "/pki")
+        let endpoint = try StellarEndpoint("h:1").with(node)
+        let tls = try #require(endpoint.tls)
+        #expect(tls.trustRoots == .file("/pki/authority.pem") && tls.serverURI == "stellar://c/node/")
+        #expect(!tls.skipVerification && !endpoint.isOfLogin && endpoint.localNode == "a")
     }
 }

@@ -13,10 +13,13 @@ import Testing
         var now = SlotTable.now
         var effects: [SlotEffect] = []
 
-        init(restart: RestartPolicy = .always, _ running: SlotRunner.Running? = nil) {
+        init(restart: RestartPolicy = .always, restartsUnhealthy: Bool = true, _ running: SlotRunner.Running? = nil) {
             var running = running ?? SlotRunner.Running(pid: 7, address: SlotTable.address)
             running.check = running.check ?? HealthCheck(probe: .tcp(port: 1), interval: .seconds(5), retries: 2)
-            _ = machine.apply(SlotTable.form(1, restart: restart))
+            var slot = SlotTable.form(1, restart: restart).slot
+            slot.service.healthCheck = running.check
+            slot.service.restartsUnhealthy = restartsUnhealthy
+            _ = machine.apply(DesiredSlot(slot))
             for event in [SlotTable.requested, SlotTable.observed(nil), SlotTable.image, SlotTable.done] {
                 _ = event(&machine)
             }
@@ -78,6 +81,13 @@ import Testing
         #expect(world.machine.tracker?.restartsInARow == 1)
     }
 
+    @Test func anUnhealthyReplicaKeepsRunningByDefault() throws {
+        var world = World(restartsUnhealthy: false)
+        try world.check(.healthy)
+        for _ in 1...2 { try world.check(.unhealthy("dead")) }
+        #expect(world.timers.isEmpty && world.machine.status.health == .unhealthy)
+    }
+
     @Test func aReplicaThatWasNeverHealthyIsNotRestarted() throws {
         var world = World()
         try world.check(.missingProgram("curl: not found"))
@@ -86,7 +96,7 @@ import Testing
         )
         try world.check(.missingProgram("curl: not found", isListening: true))
         #expect(world.machine.status.health == .unhealthy && world.timers.isEmpty)
-        #expect(ReplicaStatus(world.machine.status, endpoints: []).wasNeverHealthy == true)
+        #expect(ReplicaStatus(world.machine.status, endpoints: []).wasNeverHealthy)
         let adopted = SlotRunner.Running(pid: 7, address: SlotTable.address, health: .unhealthy, wasNeverHealthy: true)
         #expect(World(adopted).timers.isEmpty)
     }
@@ -135,8 +145,10 @@ import Testing
         running.health = .healthy
         #expect(World(running).machine.status.isServing)
         running.health = .unhealthy
-        let unhealthy = World(running)
-        #expect(!unhealthy.machine.status.isServing && unhealthy.timers.count == 1)
+        var unhealthy = World(running)
+        #expect(!unhealthy.machine.status.isServing)
+        try unhealthy.check(.unhealthy("dead"))
+        #expect(unhealthy.timers.count == 1)
     }
 
     @Test func checksOfAnEarlierProcessDoNotCount() throws {

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarStore
 import StellarTestKit
 import Testing
@@ -14,6 +15,7 @@ import Testing
 @Suite(.timeLimit(.minutes(10)))
 struct StaleAccessTests {
     private let volume = VolumeID(app: "agent", name: "data")
+    private let login = Requester(name: "ci", role: .deploy)
 
     private func app(privileged: Bool) -> App {
         var service = Service.sample("main")
@@ -22,21 +24,17 @@ struct StaleAccessTests {
         return App(name: "agent", services: [service])
     }
 
-    private func asDeploy(_ body: () async throws -> Void) async throws {
-        try await Requester.$current.withValue(Requester(name: "ci", role: .deploy), operation: body)
-    }
-
     @Test func aPrivilegedAppIsProtectedOnEveryNodeAsSoonAsItExists() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app(privileged: true)) { _ in }
             let other = try nodes["n3"].apps
             let replacement = await #expect(throws: (any Error).self) {
-                try await asDeploy { _ = try await other.create(app(privileged: false)) { _ in } }
+                try await other.commands.run(.deploy(app(privileged: false)), by: login) { _ in }
             }
             #expect(replacement.map { StellarError(of: $0).code } == .permissionDenied)
             for name in ["agent", "agent.main", "agent.main.0"] {
                 let deletion = await #expect(throws: (any Error).self) {
-                    try await asDeploy { _ = try await other.delete(name) { _ in } }
+                    try await other.commands.run(.delete(name), by: login) { _ in }
                 }
                 #expect(deletion.map { StellarError(of: $0).code } == .permissionDenied)
             }
@@ -49,15 +47,15 @@ struct StaleAccessTests {
             var app = app(privileged: false)
             app.services[0].node = "n1"
             app.services[0].volumes = [Volume(name: volume.name, destination: "/data")]
-            try await asDeploy { _ = try await node.apps.create(app) { _ in } }
+            try await node.apps.commands.run(.deploy(app), by: login) { _ in }
             // The mark was not known when the deploy was accepted.
             node.host.disk.volumes[volume]?.status.needsAdmin = true
             let refusal = await #expect(throws: StellarError.self) {
-                try await node.reconciler.volumes.using([volume]) {}
+                try await node.reconciler.volumes.using([volume], by: .daemon) {}
             }
             #expect(refusal?.code == .permissionDenied)
             try await node.apps.create(app) { _ in }
-            try await node.reconciler.volumes.using([volume]) {}
+            try await node.reconciler.volumes.using([volume], by: .daemon) {}
         }
     }
 }

@@ -21,8 +21,8 @@ struct AppSourceTests {
         var desired = DesiredApp(app: app, assignment: try Placement.assign(app, to: [Node(id: "a")]), createdAt: 1)
         let claims = desired.claimNewVolumes(includingDeleted: true) { _ in nil }.map { $0.next(on: "a") }
         if isDeploying {
-            desired.rollout = Rollout(former: [.init(app: app, images: [:])])
-            desired.rollout?.state = .paused
+            desired.rollout = Rollout(.updating(.init()), former: [.init(desired.release)])
+            desired.rollout?.stages["web"] = .init(isNew: false, steps: [0])
         }
         let changes =
             [Tables.apps.put(desired, at: "shop"), Tables.confirmed.put(desired, at: "shop")] + claims.map(\.write)
@@ -51,7 +51,7 @@ struct AppSourceTests {
         #expect(
             source.manifest.volumes.map { "\($0.status.volume) \($0.snapshot)" } == ["shop.data b1", "shop.uploads b2"]
         )
-        #expect(source.backup.id == "b1" && source.warnings.last?.hasSuffix("--at b2") == true && source.loss == nil)
+        #expect(source.backup.id == "b1" && source.warnings.last?.hasSuffix("--at b2`") == true && source.loss == nil)
     }
 
     @Test func aRestoreSaysThatItDropsAnUnfinishedDeploy() throws {
@@ -65,7 +65,8 @@ struct AppSourceTests {
         #expect(source.manifest.volumes.map(\.snapshot) == ["b0"])
         #expect(source.missingVolumes.map(\.description) == ["shop.uploads"])
         let desired = try #require(source.manifest.state.desiredApps.first)
-        #expect(desired.stopped == ["files": 1, "web": 1])
+        let stopped = desired.services.map(\.name).filter { desired.override(of: $0).isStopped }
+        #expect(stopped == ["files", "web"] && stopped.map(desired.wantedReplicas) == [1, 1])
         #expect(Set(desired.assignment.entries.map(\.slot.service)) == ["db", "cache"])
     }
 }

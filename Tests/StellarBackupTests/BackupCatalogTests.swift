@@ -1,4 +1,3 @@
-import FoundationEssentials
 import StellarCore
 import StellarState
 import StellarTestKit
@@ -79,6 +78,17 @@ struct BackupCatalogTests {
         #expect(BackupRetention().kept(of: backups, now: night + 31 * day) == ["0", "20"])
     }
 
+    @Test func theBackupThatARollbackNeedsIsKept() {
+        let backups = (1...9).map { (number: Int) in
+            var backup = BackupCatalog.Backup(id: "\(number)", time: night, series: 1, isComplete: false, apps: ["a"])
+            backup.scope = "a"
+            return backup
+        }
+        let needed: Set = ["2", "deleted"]
+        #expect(BackupRetention().kept(of: backups, now: night, needed: needed) == ["2", "5", "6", "7", "8", "9"])
+        #expect(BackupRetention().kept(of: backups, now: night + 31 * day, needed: needed) == ["2"])
+    }
+
     @Test func backupsFromAWrongClockDoNotDisplaceLaterOnes() throws {
         var stored: [ResticRepository.Snapshot] = []
         for month in Int64(1)...12 { stored += snapshots(on: month * 30, sequence: month) }
@@ -95,6 +105,14 @@ struct BackupCatalogTests {
         #expect(error?.message.hasSuffix("--at n0") == true)
         try expectEqual(catalog.backup(at: "n0").id, "n0")
         #expect(catalog.expired(for: 1, now: night + 9 * day).parts.isEmpty)
+    }
+
+    @Test func aBackupWithoutAFormatIsNeitherReadNorDeleted() {
+        var old = snapshots(on: 0)
+        old[0].tags.removeAll { $0.hasPrefix("format=") }
+        let catalog = BackupCatalog(old + snapshots(on: 1))
+        #expect(catalog.backups.map(\.id) == ["n1"] && catalog.unsupported == ["n0"])
+        #expect(catalog.expired(for: 1, now: night + 999 * day) == ([], []))
     }
 
     @Test func anInterruptedBackupDoesNotCount() {
@@ -133,18 +151,6 @@ struct BackupScheduleTests {
             if succeeding { status.outcomes[.success] = BackupOutcome(time: now) }
             return true
         }
-    }
-
-    @Test func theBackupOfAnOlderNodeIsRepeatedOnce() throws {
-        let json = #"{"time": \#(night), "errors": [], "count": 1}"#
-        let older = try JSONDecoder().decode(BackupOutcome.self, from: Data(json.utf8))
-        var status = BackupStatus(outcomes: [.start: older])
-        #expect(!status.needsRepeat(since: night), "it is still running")
-        status.outcomes[.success] = older
-        #expect(status.needsRepeat(since: night) && !status.needsRepeat(since: night + 1))
-        status.outcomes[.start] = BackupOutcome(time: night + 60)
-        status.outcomes[.success] = status.outcomes[.start]
-        #expect(!status.needsRepeat(since: night))
     }
 
     @Test func runsNightlyAndRetriesWithBackoff() {

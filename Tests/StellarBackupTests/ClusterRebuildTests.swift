@@ -26,13 +26,14 @@ struct ClusterRebuildTests {
 
     @Test func olderBackupKeepsLaterRevocationsAndLocksOutOldNodes() throws {
         let host = Tables.dashboardHost.put("then.test", at: .only)
-        let client = StoreChange("mine", "key", [1])
+        let record = Tables.dnsRecords.put([], at: "db.internal")
         let alice = credential("admin", "alice")
         let revoked = Tables.revokedCertificates.put("eve", at: "f-eve")
         let changes = Tables.changes(
             rebuildingFrom: try entries(
                 host,
-                client,
+                record,
+                StoreChange("unknown", "key", [1]),
                 credential("admin", "eve"),
                 Tables.volumeDisks.put("disk", at: "old")
             ),
@@ -45,12 +46,14 @@ struct ClusterRebuildTests {
                 Tables.removedNodes.put(true, at: "new")
             )
         )
-        #expect(Set(changes) == [host, client, alice, revoked, Tables.revokedCertificates.put("old", at: "f-old")])
+        #expect(Set(changes) == [host, record, alice, revoked, Tables.revokedCertificates.put("old", at: "f-old")])
     }
 
     @Test func storageCredentialsAreNotBackedUp() throws {
         let settings = BackupSettings(location: BackupLocation(url: "/backups", password: "secret"), series: 1)
-        try expectEmpty(entries(Tables.backupSettings.put(settings, at: .only), Tables.backupKeys.put([1], at: "key")))
+        try expectEmpty(
+            entries(Tables.backupSettings.put(settings, at: .only), StoreChange(StoreBucket.store, "key", [1]))
+        )
     }
 
     @Test func failedAppIsRetriedOnlyAfterAnotherCameBack() {

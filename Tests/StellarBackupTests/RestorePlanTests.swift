@@ -64,15 +64,15 @@ import Testing
         return plan
     }
 
-    @Test(arguments: [("a", true, false), ("door", true, true), ("door", false, false)])
-    func knowsWhichPortsWerePrivate(publicNode: String, isNewcomer: Bool, wasPrivate: Bool) throws {
+    @Test(arguments: [("a", false), ("door", true)])
+    func knowsWhichPortsWerePrivate(publicNode: String, wasPrivate: Bool) throws {
         let changes = [
             Tables.apps.put(
                 try shop(#""node": "a", "ports": [{"port": "81:80"}]"#, #""ports": ["82:80"]"#),
                 at: "shop"
             ),
             Tables.nodeAddresses.put(NodeAddresses(public: ["203.0.113.1"], apiPort: 9000), at: publicNode),
-            Tables.nodeGroups.put(NodeGroupRecord(name: "public", isNewcomer: isNewcomer), at: "door"),
+            Tables.nodeGroups.put(NodeGroupRecord(name: "public"), at: "door"),
         ]
         let state = ClusterState(entries: changes.map { StoreEntry($0.key, $0.value, stamp: .zero, origin: "a") })
         let ports = state.publicPorts(of: "shop", restoredOn: PortNode(Node(id: "new"), isPublic: true))
@@ -81,8 +81,7 @@ import Testing
     }
 
     @Test func leavesTheGroupOnlyIfNoneOfItsNodesResponds() throws {
-        var desired = try shop(#""replicas": 1"#, #""volumes": ["data:/data"]"#)
-        desired.group = NodeGroups.main
+        let desired = try shop(#""replicas": 1"#, #""volumes": ["data:/data"]"#)
         let door = Node(id: "door", labels: [NodeGroups.label: "public"])
         let inside = try restore(desired, on: [door, Node(id: "x"), Node(id: "y")]).definition
         #expect(inside?.assignment.slots(on: "x").count == 2)
@@ -144,7 +143,7 @@ import Testing
         try expectEqual(backup(shop("\(one), \(Self.dump(replacing: "x"))", one)), ["shop.x"])
         var stopped = try shop("\(one), \(Self.dump(replacing: "x"))")
         #expect(backup(stopped) == ["dump shop.s0.0"])
-        stopped.setReplicas(of: "s0", to: 0)
+        stopped.app.setReplicas(of: "s0", to: 0)
         stopped.assignment = Assignment()
         #expect(backup(stopped) == ["shop.x"])
         try expectEqual(restore(stopped).parts["new"]?.volumes.count, 1)
@@ -240,50 +239,71 @@ import Testing
         let one = #""replicas": 1"#
         var old = try shop(one, one, one, one, #""volumes": ["x:/x"], \#(Self.dump)"#)
         var current = old
-        old.stopped = ["s1": 1]
-        old.setReplicas(of: "s1", to: 0)
-        current.stopped = ["s0": 1, "s4": 1]
-        current.scaled = ["s2", "s3"]
-        for (service, count) in ["s0": 0, "s2": 3, "s3": 0, "s4": 0] { current.setReplicas(of: service, to: count) }
+        old.impose(.stop(service: "s1"))
+        for service in ["s0", "s4"] { current.impose(.stop(service: service)) }
+        current.impose(.scale(service: "s2", replicas: 3))
+        current.impose(.scale(service: "s3", replicas: 0))
         let replica = ContainerID(app: "shop", service: "s4", replica: 0)
-        let dump = SavedDump(replica: replica, snapshot: "", size: 0, commands: .init(dump: [], restore: []), ports: [])
+        let dump = SavedDump(
+            replica: replica,
+            snapshot: "",
+            size: 0,
+            commands: .init(dump: [], restore: [], replaces: ["x"]),
+            ports: [],
+            replaces: [VolumeID(app: "shop", name: "x")]
+        )
         var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "a")]))
         try plan.add(SavedApp(desired: old, dumps: [dump]), replacing: current, intact: [], isRehearsal: false)
-        let final = try #require(plan.definition?.stoppingLoaders)
+        let final = try #require(plan.finalDefinition)
         #expect(plan.dumpedServices == ["s4"])
         #expect(final.assignment.entries.map(\.slot.service) == ["s1", "s2", "s2", "s2"])
-        #expect(final.stopped == current.stopped)
+        for service in current.services.map(\.name) {
+            #expect(final.override(of: service) == current.override(of: service), "\(service)")
+        }
     }
 
-    @Test(arguments: [
-        ("replaced", "i0"), ("rolling", "old"), ("migrating", "old"), ("absent", "old"), ("safe to downgrade", "old"),
-    ])
-    func aPausedDeployComesBackWithTheCodeThatRanOnTheData(progress: String, image: String) throws {
-        var desired = try shop(#""replicas": 1"#)
-        desired.app.services[0].update.onFailure = progress == "safe to downgrade" ? .rollback : .pause
-        var old = Rollout.OldRevision(app: desired.app, images: [:])
+    @Test func doesNotBringBackARemovedService() throws {
+        let old = try shop(#""replicas": 1"#, #""replicas": 1"#)
+        var current = old
+        current.impose(.remove(service: "s1", leaving: 0))
+        var plan = RestorePlan(for: "shop", attempt: 1, input: PlacementInput(nodes: [Node(id: "a")]))
+        try plan.add(SavedApp(desired: old), replacing: current, intact: [], isRehearsal: false)
+        let final = try #require(plan.finalDefinition)
+        #expect(final.services.map(\.name) == ["s0"] && final.assignment.entries.map(\.slot.service) == ["s0"])
+    }
+
+    /// Starts an update from a release in which s0 had the image `old`.
+    private func startUpdate(of desired: inout DesiredApp) {
+        var old = desired.release
         old.app.services[0].image = "docker.io/library/old:latest"
-        if progress == "rolling" { old.slots = Set(desired.assignment.entries.map(\.slot)) }
-        var rollout = Rollout(former: [old])
-        rollout.set(.paused, because: "the worker has failed")
-        if progress == "migrating" { rollout.stages["s0"] = .init(isNew: false, steps: [0]) }
-        if progress == "absent" { rollout.absentServices = ["s0"] }
-        desired.rollout = rollout
+        desired.rollout = Rollout(.updating(.init()), former: [.init(old)])
+    }
+
+    @Test(arguments: [("stopped", "i0"), ("replaced", "i0"), ("migrating", "old")])
+    func aDeployComesBackWithTheCodeThatRanOnTheData(progress: String, image: String) throws {
+        var desired = try shop(#""replicas": 1"#)
+        if progress == "stopped" {
+            let failure = DeployFailure(.stopped, of: desired.app.slots[0], because: "it has failed")
+            desired.release.stop = Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: true)
+        } else {
+            startUpdate(of: &desired)
+        }
+        if progress == "migrating" { desired.rollout?.stages["s0"] = .init(isNew: false, steps: [0]) }
         let restored = try #require(try restore(desired).definition).app.services[0]
         #expect(restored.image.contains(image))
-        #expect(desired.isStuckOnMigratedData == (progress == "replaced"))
+        #expect(desired.isStuckOnMigratedData == (progress == "stopped"))
     }
 
-    @Test(arguments: [true, false])
-    func aDeployResumesIfItHasUpgradedTheDatabase(hasData: Bool) throws {
+    @Test(arguments: [true, false], [true, false])
+    func aDeployResumesIfItHasUpgradedTheDatabase(hasData: Bool, isSafeToDowngrade: Bool) throws {
         var desired = try shop(hasData ? #""volumes": ["data:/data"]"# : #""replicas": 1"#, #""job": {}"#)
-        var old = Rollout.OldRevision(app: desired.app, images: [:])
-        old.app.services[0].image = "docker.io/library/old:latest"
-        desired.rollout = Rollout(former: [old])
+        if isSafeToDowngrade { desired.app.services[0].update.onFailure = .rollback }
+        startUpdate(of: &desired)
         desired.rollout?.stages["s1"] = .init(isNew: false, steps: [0])
         let plan = try restore(desired)
-        #expect(plan.definition?.app.services[0].image.contains("old") == !hasData)
-        #expect(plan.reruns == (hasData ? ["s1"] : []))
+        let resumes = hasData && !isSafeToDowngrade
+        #expect(plan.definition?.app.services[0].image.contains("old") == !resumes)
+        #expect(plan.reruns == (resumes ? ["s1"] : []))
     }
 
     @Test func aCopyThatLosesItsPrivilegesGetsAWarning() throws {

@@ -18,8 +18,13 @@ final class Transcript: Sendable {
         self.size = size
     }
 
-    var out: String { text.withLock(\.out) }
-    var error: String { text.withLock(\.error) }
+    var out: String { Self.withoutAddress(text.withLock(\.out)) }
+    var error: String { Self.withoutAddress(exactError) }
+    /// Standard error, with the `--addr` that advice repeats.
+    var exactError: String { text.withLock(\.error) }
+
+    /// Nearly every test passes the address of its own daemon. `RemedyTests` checks that advice repeats it.
+    private static func withoutAddress(_ text: String) -> String { text.replacing(#/sctl --addr \S+ /#, with: "sctl ") }
 
     var console: Console {
         Console(

@@ -38,7 +38,7 @@ struct TranslationTests {
         for worker in ["", "worker: {\(service)}"] {
             let web = "web: {\(service), deploy: {update_config: {order: start-first}}}"
             let result = translate("{services: {\(web), \(worker)}, volumes: {up: {\(scope)}}}", files: ["up/a": ""])
-            try expectEqual(result.app().service(named: "web")?.startsFirst, isDeclared)
+            try expectEqual(result.app().service(named: "web")?.canOverlap, isDeclared)
             #expect(result.messages(.warning).isEmpty == isDeclared)
         }
     }
@@ -115,6 +115,8 @@ struct TranslationTests {
             #""aliases": ["My_Web", "www"], "hostname": "www", "update": {"order": "stop_first"}"#
         ),
         ("container_name: web, ports: ['81:80']", #""ports": ["81:80"]"#),
+        ("expose: [80]", #""update": {"order": "start_first"}"#),
+        ("expose: [80], network_mode: host", #""network": "host""#),
         ("restart: unless-stopped", #""restart": true"#),
         (
             "volumes: ['db_data:/d', /cache]",
@@ -360,7 +362,7 @@ struct TranslationTests {
         #expect(result.messages(.warning).elementsEqual(warnings) { $0.contains($1) }, "\(result.messages(.warning))")
         #expect(
             result.translation.diagnostics.filter { $0.severity == .ignored }.map(\.message) == [
-                "version", "expose",
+                "version"
             ]
         )
     }

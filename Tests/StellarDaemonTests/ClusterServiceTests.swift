@@ -46,7 +46,6 @@ struct ClusterServiceTests {
                 let host = try await a.client.cluster.health(.host)
                 #expect(host.map(\.hasHealth) == found.map(\.hasHealth) && host[1].health.cpus == found[1].health.cpus)
                 #expect(host.allSatisfy { $0.health.problems.isEmpty && $0.health.peers.isEmpty })
-                // The order and fields that clients of the original Stellar expect.
                 let listed = try await a.client.cluster.nodes()
                 #expect(listed.map(\.id) == ["a", "b", "dead", "gone", "left", "serf", "sick"])
                 #expect(listed[1].address == nodes["b"]?.address)
@@ -155,19 +154,27 @@ struct ClusterServiceTests {
         }
     }
 
-    @Test func containerListReportsMissingNodes() async throws {
+    @Test func imageListReportsMissingNodes() async throws {
+        // The called node is one of those that cannot list its images.
+        func list(on node: FakeClusterNode?) async throws -> [NodeResult<[RuntimeImage]>] {
+            try await #require(node).cluster.everywhere {
+                throw RPCError(.unavailable, "containerd does not respond")
+            } there: {
+                try await $0.images()
+            }
+        }
         let others = [try FakeClusterNode.member("dead", api: "", state: .dead)]
-        try await FakeClusterNode.with(["a", "b", "c"], containers: ["b": ["x.y.0"], "c": []], others: others) {
-            nodes in
-            // The called node is one of those that cannot list them: it has no containerd.
-            let found = try #require(try await nodes["a"]?.client.cluster.containers())
-            #expect(found.containers.map(\.container.id) == ["x.y.0"] && found.containers.map(\.node.id) == ["b"])
-            #expect(found.missing.map(\.id) == ["dead", "a"])
-            #expect(found.missing.map(\.status) == ["dead", "alive"])
-            #expect(found.missing[1].reason.contains("containerd"), "\(found.missing[1].reason)")
+        try await FakeClusterNode.with(["a", "b", "c"], images: ["b": ["shop:1"], "c": []], others: others) { nodes in
+            let results = try await list(on: nodes["a"])
+            #expect(results.flatMap { $0.value ?? [] }.map(\.id) == ["shop:1"])
+            let missing = try ImageService.missing(results)
+            #expect(missing.map(\.id) == ["dead", "a"])
+            #expect(missing.map(\.status) == ["dead", "alive"])
+            #expect(missing[1].reason.contains("containerd"), "\(missing[1].reason)")
         }
         try await FakeClusterNode.with(["a"], others: others) { nodes in
-            let error = await #expect(throws: RPCError.self) { try await nodes["a"]?.client.cluster.containers() }
+            let results = try await list(on: nodes["a"])
+            let error = #expect(throws: RPCError.self) { try ImageService.missing(results) }
             #expect(error?.code == .unavailable)
         }
     }
@@ -253,7 +260,7 @@ struct ClusterKeysTests {
                         "add \(Self.new.fingerprint)", "use \(Self.new.fingerprint)", "remove \(Self.old.fingerprint)",
                     ]
                 )
-                try expectEqual(KeyringFile(path: node.keyringPath).load()?.keys, [Self.new])
+                try expectEqual(KeyringFile(path: node.keyringPath).load().keys, [Self.new])
             }
         }
     }
@@ -293,16 +300,6 @@ struct ClusterKeysTests {
                 #expect(error?.code == code && error?.message.contains(text) == true, "\(error)")
             }
             #expect(nodes.values.allSatisfy { $0.gossip.done.isEmpty })
-        }
-    }
-
-    @Test func keyChangeWithoutEncryptionSuggestsGossipKeyFlag() async throws {
-        try await FakeClusterNode.with(["a", "b"], keys: ["b": Keyring(Self.old)]) { nodes in
-            let error = await #expect(throws: RPCError.self) {
-                try await nodes["b"]?.changeKey(Self.request(.add, Self.new))
-            }
-            #expect(error?.message.contains("not encrypted on a") == true, "\(error)")
-            #expect(error?.message.contains("--gossip-key") == true)
         }
     }
 

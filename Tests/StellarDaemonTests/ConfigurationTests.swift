@@ -21,7 +21,7 @@ import Testing
         configuration.peers = ["10.0.1.34:7946"]
         configuration.cniTimeout = .seconds(90)
         configuration.nameserverClients = ["192.168.0.0/16"]
-        (configuration.clusterName, configuration.gossipKey) = ("east", "/etc/stellar/key")
+        configuration.clusterName = "east"
         let text = ConfigurationFile.text(configuration)
         try expectEqual(ConfigurationFile.text(apply(text)), text)
         try expectEqual(apply(text).nodeLabels, configuration.nodeLabels)
@@ -45,19 +45,6 @@ import Testing
         #expect(ServerFlag.all.count(where: \.isVisible) <= 20)
     }
 
-    @Test func vxlanIsRefusedWithAdvice() {
-        var configuration = defaults()
-        let fromFile = #expect(throws: ConfigurationError.self) { try apply(#"{"overlay": "vxlan"}"#) }
-        let fromFlag = #expect(throws: ConfigurationError.self) { try configuration.apply(["overlay": ["vxlan"]]) }
-        for error in [fromFile, fromFlag] { #expect(error?.description.contains("sctl network encrypt") == true) }
-    }
-
-    /// In version 0.4.0, `stellar config` printed these keys for every overlay.
-    @Test func unusedVXLANKeysAreIgnored() throws {
-        let configuration = try apply(#"{"Overlay": "routes", "VXLANPort": 4789, "VXLANID": 5461068}"#)
-        #expect(ConfigurationFile.text(configuration) == ConfigurationFile.text(defaults()))
-    }
-
     @Test func membersAreInTheOrderOfTheOriginalWithItsDefaults() {
         let lines = ConfigurationFile.text(defaults()).split(separator: "\n").map(String.init)
         #expect(lines.first == "{")
@@ -67,7 +54,7 @@ import Testing
         #expect(lines.contains("    \"Subnet\": \"172.16.0.0/12\","))
         // The new members follow those of the original.
         let last = lines.firstIndex(of: "    \"Subnet\": \"172.16.0.0/12\",")
-        #expect(last.map { lines[$0 + 1] } == "    \"TLSServerClientCA\": \"\",")
+        #expect(last.map { lines[$0 + 1] } == "    \"ClusterName\": \"\",")
     }
 
     @Test func namesMatchInAnyCaseAndEveryMemberIsOptional() throws {
@@ -116,13 +103,12 @@ import Testing
         flags["bind-port"] = ["7000"]
         flags["peer"] = ["ctr-01", "10.0.1.42:7000"]
         flags["cluster-name"] = ["east"]
-        flags["gossip-key"] = ["key"]
         try configuration.apply(flags)
         #expect(configuration.grpcAddress == "[::1]:9100")
         #expect(configuration.clusterAddress == "10.0.1.40:7000")
         #expect(configuration.advertiseAddress == "10.0.1.41:7000")
         #expect(configuration.peers == ["ctr-01", "10.0.1.42:7000"])
-        #expect((configuration.clusterName, configuration.gossipKey) == ("east", "key"))
+        #expect(configuration.clusterName == "east")
         #expect(throws: Never.self) { try configuration.validate() }
     }
 
@@ -171,14 +157,13 @@ import Testing
         )
     }
 
-    @Test func reachableGossipWithoutAKeyIsAWarning() {
+    @Test func reachableGossipWithALocalAPIIsAWarning() {
         var configuration = defaults()
-        #expect(configuration.gossipWarnings(isEncrypted: true).isEmpty)
-        #expect(configuration.gossipWarnings(isEncrypted: false).count == 1)
+        #expect(configuration.loopbackWarning == nil)
         configuration.grpcAddress = "127.0.0.1:9000"
-        #expect(configuration.gossipWarnings(isEncrypted: true).first?.contains("--agent-addr") == true)
+        #expect(configuration.loopbackWarning?.contains("--agent-addr") == true)
         configuration.clusterAddress = "127.0.0.1:7946"
-        #expect(configuration.gossipWarnings(isEncrypted: false).isEmpty)
+        #expect(configuration.loopbackWarning == nil)
     }
 
     @Test func invalidValuesAreReportedTogether() {
@@ -186,11 +171,9 @@ import Testing
         configuration.grpcAddress = "nowhere"
         configuration.bridge = "a-name-that-is-too-long"
         configuration.subnet = "172.16.0.0/25"
-        configuration.tlsServerKey = "/key"
-        configuration.tlsServerClientCA = "/ca"
         configuration.dataDirectory = "relative"
         let error = #expect(throws: ConfigurationError.self) { try configuration.validate() }
-        #expect(error?.problems.count == 6)
+        #expect(error?.problems.count == 4)
     }
 
     @Test(arguments: [

@@ -70,6 +70,8 @@ struct DryRunTests {
             try await push("pushed.stellar/web:2", "b", at: 3)
             let error = await #expect(throws: StellarError.self) { try await plan(app.services, on: nodes) }
             #expect(error?.message.contains("sctl images push --app demo") == true)
+            #expect(throws: StellarError.self) { try store.preferringPushedImages(in: app, deploying: ["web"]) }
+            try expectEqual(store.preferringPushedImages(in: app, deploying: ["db"]).services[0].image, own)
             try await push(own, "a", at: 4)
             try expectEqual(store.preferringPushedImages(in: app).services[0].image, own)
         }

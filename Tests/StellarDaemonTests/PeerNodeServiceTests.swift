@@ -41,12 +41,11 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func containersAndImagesFailWithoutContainerd() async throws {
-        try await FakeClusterNode.with(["a", "b"], containers: ["b": ["x.y.0"]]) { nodes in
+    @Test func imagesFailWithoutContainerd() async throws {
+        try await FakeClusterNode.with(["a", "b"], images: ["b": ["shop:1"]]) { nodes in
             let (a, b) = (try #require(nodes["a"]?.client.peerNode), try #require(nodes["b"]?.client.peerNode))
-            await expectEqual(code { _ = try await a.containers(filters: []) }, .unavailable)
             await expectEqual(code { _ = try await a.images() }, .unavailable)
-            try await expectEqual(b.containers(filters: []).map(\.id), ["x.y.0"])
+            try await expectEqual(b.images().map(\.id), ["shop:1"])
         }
     }
 

@@ -11,6 +11,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarHost
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// What `sctl volumes list`, `ps`, `why` and `cluster health` say about volumes, as seen from n1.
@@ -68,8 +69,8 @@ struct VolumesViewTests {
             nodes.takeDown("n2")
             let problem =
                 "volume demo.data is on n2, which is unreachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
-                + "sctl volumes promote demo.data --node n3. "
-                + "If the data is lost for good and you have backups: sctl backups restore demo.data"
+                + "`sctl volumes promote demo.data --node n3`. "
+                + "If the data is lost for good and you have backups: `sctl backups restore demo.data`"
             try await expectEqual(rows(nodes), ["demo.data n2 unreachable used", "demo.data n3 copy used"])
             try await expectEqual(view(nodes).health.problems, [problem])
             try await expectEqual(view(nodes).list(.with { $0.node = "n2" }).problems, [problem])
@@ -178,7 +179,9 @@ struct VolumesViewTests {
             let commands = try nodes["n1"].apps.volumes
             try await expectEqual(commands.backupSource("demo.db", on: nil).node, "n2")
             await expectError("is in use by demo.db.0") { try await commands.restoreTarget("demo.db", on: nil) }
-            await expectError("no volume matches") { try await commands.restoreTarget("demo.dta", on: "n1") }
+            await expectError("(see: `sctl volumes list --all-apps`)") {
+                try await commands.restoreTarget("demo.dta", on: "n1")
+            }
             try await nodes["n1"].apps.commands.run(.stop("demo")) { _ in }
             try await expectEqual(commands.restoreTarget("demo.db", on: nil).node, "n2")
             await expectError("is on n2") { try await commands.restoreTarget("demo.db", on: "n3") }

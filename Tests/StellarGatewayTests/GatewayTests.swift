@@ -61,7 +61,7 @@ import Testing
     private func withTokens(_ body: (BearerTokens, ReplicatedStore) async throws -> Void) async throws {
         try await FakeClusterNode.with(["a"]) { nodes in
             let store = try #require(nodes["a"]).store
-            try await body(BearerTokens(store: store, cluster: nil, clock: time.clock), store)
+            try await body(BearerTokens(store: store, cluster: "c", clock: time.clock), store)
         }
     }
 
@@ -79,9 +79,9 @@ import Testing
             #expect(tokens.owner(of: sessions[0], inTunnel: true)?.description == "view bob")
             #expect(tokens.owner(of: sessions[0], inTunnel: false) == nil)
             try await expectNil(tokens.startSession(code: sessions[0]))
-            // Anyone could create a session while the cluster was open.
+            // A restored store may have the sessions of another cluster.
             #expect(
-                BearerTokens(store: store, cluster: "secured", clock: time.clock).owner(of: sessions[0], inTunnel: true)
+                BearerTokens(store: store, cluster: "other", clock: time.clock).owner(of: sessions[0], inTunnel: true)
                     == nil
             )
 

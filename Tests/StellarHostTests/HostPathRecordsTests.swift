@@ -41,22 +41,19 @@ final class HostPathRecordsTests {
     @Test(arguments: ["disk", "disk/db", "link/db"]) func aUsedPathNeedsItsDisk(name: String) throws {
         symlink(disk, "\(root)/link")
         let path = "\(root)/\(name)"
-        try records.record(path, for: shop, evidence: .start)
+        try records.record(path, for: shop)
         for type in [nil, "autofs", "ext4", nil] {
             try mount(as: type)
             #expect(allows(path) == (type == "ext4"))
         }
-        try records.record(path, for: HostPathUser(app: "other", createdAt: 2), evidence: .container)
-        #expect(!allows(path))
         unlink(records.file(of: path))
         #expect(allows(path))
     }
 
     @Test func aPathIsCreatedOnlyAtItsFirstUse() throws {
         let path = "\(root)/missing"
-        try records.record(path, for: shop, evidence: .service)
         #expect(allows(path))
-        for used in [path, "\(root)/tmp/cache"] { try records.record(used, for: shop, evidence: .container) }
+        for used in [path, "\(root)/tmp/cache"] { try records.record(used, for: shop) }
         #expect(!allows(path) && allows("\(root)/tmp/cache"))
         try records.check(path, for: HostPathUser(app: "shop", createdAt: 2))
     }
@@ -68,16 +65,15 @@ final class HostPathRecordsTests {
         )
         #expect(allows("\(disk)/new"))
         try mount(as: nil)
-        try records.record("\(disk)/db", for: shop, evidence: .container)
         #expect(!allows("\(disk)/new") && !allows("\(disk)/db") && allows("\(disk)2"))
         // An outdated line does not stop an app that has files there, or has run without the disk.
-        try records.record("\(disk)/db", for: HostPathUser(app: "other", createdAt: 2), evidence: .process)
+        try records.record("\(disk)/db", for: HostPathUser(app: "other", createdAt: 2))
         #expect(allows(disk) && allows("\(disk)/db"))
     }
 
     @Test func aMissingDiskKeepsItsServiceOnTheNode() async throws {
         let path = "\(disk)/db"
-        try records.record(path, for: shop, evidence: .start)
+        try records.record(path, for: shop)
         rmdir(path)
         try mount(as: nil)
         let found = try await records.find([path])

@@ -129,23 +129,6 @@ struct NodeNetworkTests {
         }
     }
 
-    @Test(
-        arguments: [
-            ("10.9.0.0/16", "10.0.0.9", true), ("127.0.0.0/8", "10.0.0.9", false), ("224.0.0.0/4", "10.0.0.9", false),
-            ("169.254.1.0/24", "10.0.0.9", false), ("0.0.0.0/0", "10.0.0.9", false), ("10.0.0.0/24", "10.0.0.9", false),
-            ("10.9.0.0/16", "127.0.0.1", false), ("10.9.0.0/16", "0.0.0.0", false),
-            ("10.1.0.50/32", "10.0.0.9", false), ("10.2.0.50/32", "10.0.0.9", true),
-        ]
-    )
-    func routesToHostsAndReservedNetworksAreRefused(destination: String, target: String, isAdded: Bool) throws {
-        let route = AddedRoute(
-            destination: try #require(IPv4Subnet(destination)),
-            target: try #require(IPv4Address(target))
-        )
-        let refusal = NodeNetwork.refusal(of: route, hosts: [IPv4Address(10, 0, 0, 2)], link: IPv4Subnet("10.1.0.0/24"))
-        #expect((refusal == nil) == isAdded)
-    }
-
     /// Gossip knows the other nodes before the store has received their claims.
     @Test func aJoiningNodeClaimsNothingBeforeItHasTheOtherClaims() async throws {
         try await with { pair in

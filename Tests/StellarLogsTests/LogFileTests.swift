@@ -140,7 +140,7 @@ import Testing
         }
     }
 
-    @Test func readsLegacyLogAsPlainText() async throws {
+    @Test func readsALogWithoutHeadersAsPlainText() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write("plain\nlines\n".utf8, to: "\(directory)/log")
             var reader = LogReader("\(directory)/log")

@@ -78,6 +78,12 @@ extension ClusterSnapshot {
         )
     }
 
+    @Test func aStoppedDeployStaysAnAlert() {
+        var cluster = ClusterSnapshot.three()
+        cluster.failedDeploys = [.init(app: "shop", isStopped: true, time: cluster.now - 2 * day)]
+        #expect(cluster.lines == ["warning deploy_stopped/shop"])
+    }
+
     @Test func oldFailuresAreNotAlerts() {
         var cluster = ClusterSnapshot.three()
         let run = JobsRun.with {

@@ -119,6 +119,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [["a"], ["b"], ["a", "b"]]) func aNodeWithAFullDiskSendsOnlyAsALastResort(
+        full: [String]
+    ) async throws {
+        try await withStore { (store) async throws in
+            let senders = try ["a", "b"].filter { own in
+                let members = try ["a", "b"].map { name -> ClusterMember in
+                    var announcement = NodeAnnouncement(address: "10.0.0.1:9000")
+                    announcement.isUnfit = full.contains(name)
+                    let metadata = try announcement.metadata().bytes
+                    return ClusterMember(name: name, address: "", metadata: metadata, isSelf: name == own)
+                }
+                let nodes = NodeView.all(members, own: Node(id: own, address: "10.0.0.1:9000"))
+                return AlertSender.isSender(among: nodes, store: store)
+            }
+            #expect(senders.count == 1 && (full.count == 2 || senders != full))
+        }
+    }
+
     @Test func aRehearsalDoesNotSend() async throws {
         try await withStore { (store) async throws in
             var settings = BackupSettings(location: BackupLocation(url: "/backups", password: "x"), series: 1)

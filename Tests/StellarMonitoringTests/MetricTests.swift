@@ -12,7 +12,7 @@ import Testing
         let line =
             #"{"request":{"method":"GET","host":"Shop.test:443","uri":"/,\"duration\":9,\"status\":500,"},"duration":0.25,"size":5,"status":404,"resp_headers":{}}"#
         let summary = try #require(AccessLog.summary(of: Array(line.utf8)[...]))
-        #expect(summary == ("Shop.test:443", 404, 0.25))
+        #expect(summary == ("Shop.test:443", #"/,\"#, 404, 0.25))
         #expect(AccessLog.summary(of: Array(line.utf8).dropLast(35)) == nil)
     }
 
@@ -21,7 +21,7 @@ import Testing
             #"{"sample":"info","ts":1.5,"request":{"method":"GET","host":"a.test"},"duration":0.25,"size":5,"status":200}"#
                 .utf8
         )
-        try expectValue(#require(AccessLog.summary(of: line[...]))) { $0 == ("a.test", 200, 0.25) }
+        try expectValue(#require(AccessLog.summary(of: line[...]))) { $0 == ("a.test", "", 200, 0.25) }
         #expect(AccessLog.entry(from: line[...]) == nil)
     }
 

@@ -32,7 +32,7 @@ struct VolumeRiskTests {
             let backup = VolumeBackup(id: "b", time: 1, size: 1, isDump: true, location: "/one")
             try await expectEqual(effects(after: setup("/one")), ["lost"])
             try await expectEqual(effects(after: Tables.volumeBackups.put(backup, at: id)), ["stale"])
-            #expect(report().problem(now: 2)?.hasSuffix("Or go back to \(backup): sctl backups restore shop") == true)
+            #expect(report().problem(now: 2)?.hasSuffix("Or go back to \(backup): `sctl backups restore shop`") == true)
             try await expectEqual(effects(after: setup("/two")), ["lost"])
             try await expectEqual(effects(after: setup("/one")), ["stale"])
             let damage = Tables.backupOutcomes.put(BackupOutcome(time: 2), at: "damage")

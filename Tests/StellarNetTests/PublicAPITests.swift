@@ -5,7 +5,7 @@ import StellarNet
 import StellarTestKit
 import Testing
 
-@Suite(.timeLimit(.minutes(10))) struct NetPublicAPITests {
+@Suite(.requires(.dig), .timeLimit(.minutes(10))) struct NetPublicAPITests {
     private func code(of body: () async throws -> Void) async -> StellarError.Code? {
         await #expect(throws: StellarError.self) { try await body() }?.code
     }

@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
+@testable import StellarPlanning
 
 /// Checks that each way of placing replicas keeps an app together, and in its group.
 @Suite struct AppPlacementTests {
@@ -103,6 +104,7 @@ import Testing
         var spec = try app(Self.plain)
         let old = try apply(.deploy(spec))
         spec.services[0].image = "newer"
+        spec.services[0].update.order = .startFirst
         try expectEqual(nodes(apply(.deploy(spec), to: old).firstBatch(from: old, cluster)), ["a", "a"])
     }
 
@@ -119,7 +121,7 @@ import Testing
         let desired = try apply(.deploy(app(Self.plain)))
         var rest = PlacementInput(nodes: [cluster.nodes[0]])
         let error = #expect(throws: AppError.self) { try apply(.deploy(desired.app), to: desired, rest) }
-        #expect(error?.message.hasSuffix("sctl node label NODE stellar.group=main") == true)
+        #expect(error?.message.hasSuffix("`sctl node label NODE stellar.group=main`") == true)
         rest.nodes[0].labels[NodeGroups.label] = NodeGroups.main
         try expectEqual(nodes(apply(.deploy(desired.app), to: desired, rest)), ["site"])
     }
@@ -158,30 +160,17 @@ import Testing
         try expectEqual(nodes(apply(.deploy(spec), to: apply(.deploy(spec)), input)), ["a", "b", "c"])
     }
 
-    @Test func olderAppDoesNotSpreadToANewNodeOfAnotherGroup() throws {
-        var old = try apply(.deploy(app(Self.plain, #""mode": "global""#)))
-        old.group = nil
-        var input = cluster
-        #expect(reschedule(old, input, without: ["a", "b", "c"]).assignment.slots(on: "site").count == 2)
-        input.newcomers = ["site"]
-        #expect(reschedule(old, input, without: ["a", "b", "c"]).assignment == old.assignment)
-    }
-
     @Test func rebalanceBringsAReplicaBackIntoTheGroup() throws {
         var desired = try apply(.deploy(app(#""replicas": 4"#)))
         desired.assignment[ContainerID(app: "shop", service: "s0", replica: 3)] = "site"
         #expect(nodes(desired.rebalanced(cluster, now: 2)) == ["a", "b", "c", "a"])
     }
 
-    @Test func leavesAnOlderAppAloneUntilItIsRebalanced() throws {
+    @Test func leavesAScatteredAppAloneUntilItIsRebalanced() throws {
         var old = try apply(.deploy(app(Self.plain, Self.plain, Self.volume)))
-        old.group = nil
-        for (id, node) in zip(old.app.slots, ["site", "a", "c"]) { old.assignment[id] = node }
-        let redeployed = try apply(.deploy(old.app), to: old)
-        #expect(redeployed.assignment == old.assignment && redeployed.group == nil)
-        let gathered = old.rebalanced(cluster, now: 2)
-        #expect(nodes(gathered) == ["c", "c", "c"])
-        try expectEqual(apply(.deploy(old.app), to: gathered).group, NodeGroups.main)
+        for (id, node) in zip(old.app.slots, ["b", "a", "c"]) { old.assignment[id] = node }
+        try expectEqual(apply(.deploy(old.app), to: old).assignment, old.assignment)
+        #expect(nodes(old.rebalanced(cluster, now: 2)) == ["c", "c", "c"])
     }
 
     @Test func staysWithItsDataWhenItsNodeChangesGroups() throws {

@@ -6,6 +6,7 @@ import Testing
 
 @testable import DaemonFakes
 @testable import StellarOrchestrator
+@testable import StellarPlanning
 @testable import StellarSimulator
 @testable import StellarState
 
@@ -37,7 +38,7 @@ struct AppRecordsTests {
         _ version: String,
         of revision: StoreEntry
     ) -> StoreEntry {
-        let key = RolloutStatusKey(app: "demo", command: AppVersion.Write(revision), rank: rank)
+        let key = RolloutStatusKey(app: "demo", revision: AppVersion.Write(revision), rank: rank)
         return entry(Tables.rollouts.storeKey(key), desired(version).encoded, stamp)
     }
 
@@ -235,7 +236,7 @@ struct AppRecordsTests {
             #expect(ObsoleteRecords(in: b) == expected)
             // A status that arrives before its command is not obsolete.
             try await a.take([try await write(status(0, .provisional, "2", of: later), to: b)])
-            #expect(ObsoleteRecords(in: a) == ObsoleteRecords(awaitsWrites: true))
+            #expect(ObsoleteRecords(in: a) == ObsoleteRecords())
             try await a.take([later])
             #expect(ObsoleteRecords(in: a) == ObsoleteRecords() && ObsoleteRecords(in: b) == expected)
             // Placements go with their app.

@@ -57,7 +57,8 @@ struct AppsOnManyNodesTests {
             var plan = ApplicationPlanRequest()
             plan.scale.name = "demo"
             plan.scale.replicas = 2
-            try await expectValue(nodes["n2"].apps.plan(plan).steps.map(\.action)) { $0.contains("create") }
+            // The deploy has brought back the removed replicas, and kept the scale.
+            try await expectEqual(nodes["n2"].apps.plan(plan).steps.map(\.action), ["keep", "keep", "remove"])
             try await nodes["n2"].apps.scale("demo", to: 2) { _ in }
             for name in ["n1", "n2"] {
                 let desired = try #require(nodes[name].reconciler.cache.current.apps["demo"])
@@ -388,11 +389,13 @@ struct AppsOnManyNodesTests {
             _ = await failure { try await nodes["n1"].apps.create(two) { _ in } }
             let here = try await nodes["n1"].view.why("demo")
             #expect(here[0] == "demo: 1 of 2 replicas running.", "\(here)")
-            #expect(here[1].hasPrefix("n1 ") && here[1].contains("(deploy) at 20"), "\(here)")
+            #expect(here[1].hasPrefix("A deploy of demo has stopped: demo.job.0"), "\(here)")
+            #expect(here[2].hasPrefix("n1 ") && here[2].contains("(deploy) at 20"), "\(here)")
             #expect(
                 here.contains {
-                    $0.hasPrefix("demo.web.0 on n1 has been running since 20") && $0.contains(", at 172.16.0.9")
-                }
+                    $0.hasPrefix("demo.web.0 on n1 has been running since 20") && $0.contains(", at 172.16.0.")
+                },
+                "\(here)"
             )
             #expect(
                 here.contains {
@@ -401,11 +404,12 @@ struct AppsOnManyNodesTests {
                 "\(here)"
             )
             let short = try await nodes["n1"].view.why("demo", isVerbose: false)
-            #expect(short.first?.hasPrefix("demo.job.0 on n2 will restart in ") == true, "\(short)")
-            #expect(short.dropFirst().first?.hasSuffix("sctl logs demo.job.0") == true, "\(short)")
+            #expect(short.first == here[1], "\(short)")
+            #expect(short.dropFirst().first?.hasPrefix("demo.job.0 on n2 will restart in ") == true, "\(short)")
+            #expect(short.dropFirst(2).first?.hasSuffix("`sctl logs demo.job.0`") == true, "\(short)")
             try await expectEqual(
                 nodes["n1"].view.why("demo.web", isVerbose: false),
-                ["demo.web: 1 of 1 replica running."]
+                [here[1], "demo.web: 1 of 1 replica running."]
             )
             let there = try await nodes["n2"].view.why("demo.job")
             #expect(there.contains { $0.hasPrefix("n2 ") && $0.contains("received this change at 20") }, "\(there)")

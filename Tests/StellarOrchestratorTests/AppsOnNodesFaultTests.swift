@@ -73,6 +73,38 @@ struct AppsOnNodesFaultTests {
         }
     }
 
+    @Test func aScaleDuringAPullDoesNotCancelTheDeploy() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(app) { _ in }
+            first("prepare", in: nodes) { try await $0["n3"].apps.scale("demo", to: 2) { _ in } }
+            try await nodes["n1"].apps.create(changed("n1")) { _ in }
+            #expect(nodes.running.values.joined().count == 2)
+            try expectEqual(environments(nodes), [["BY=n1"]])
+        }
+    }
+
+    /// The older app would win the name, although the other app's deploy has already succeeded.
+    @Test func aDeployLosesAHostNameThatAnotherAppClaimedDuringItsPull() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(app) { _ in }
+            var new = changed("n1")
+            new.services[0].endpoints = [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
+            var service = Service.sample("web")
+            service.node = "n3"
+            service.endpoints = new.services[0].endpoints
+            let other = App.sample("other", [service])
+            first("prepare", in: nodes) { nodes in
+                try await nodes["n3"].apps.create(other) { _ in }
+                try await nodes.exchangeAll()
+                try nodes["n1"].reconciler.cache.refresh("other")
+            }
+            let error = await #expect(throws: AppError.self) { try await nodes["n1"].apps.create(new) { _ in } }
+            #expect(error?.code == .alreadyExists)
+            #expect(error?.message.contains("shop.test is already used by app other") == true)
+            try expectEqual(nodes["n1"].reconciler.cache.current.desired("demo").app, app)
+        }
+    }
+
     @Test func deleteDuringPullCancelsScale() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }

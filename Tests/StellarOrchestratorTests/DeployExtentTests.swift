@@ -1,10 +1,12 @@
 import StellarCore
+import StellarStore
 import StellarTestKit
 import Testing
 
 @testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarPlanning
 @testable import StellarSimulator
 @testable import StellarState
 
@@ -25,7 +27,8 @@ struct DeployExtentTests {
             let after = try apps.context.cache.current.desired("demo")
             #expect(after.app.services[0] == app.services[0])
             #expect(after.pinned.services[1...] == before.pinned.services[1...2])
-            #expect(after.stopped == ["idle": 1] && after.scaled == ["worker"])
+            #expect(after.override(of: "idle").isStopped && after.wantedReplicas(of: "idle") == 1)
+            #expect(after.override(of: "worker").replicas == 2 && after.override(of: "web") == ServiceOverride())
         }
     }
 
@@ -49,7 +52,7 @@ struct DeployExtentTests {
         let extent = DeployExtent(services: ["web"])
         let merged = extent.merge(app, into: current)
         #expect(merged.services.map { ImageReference($0.image)?.digest } == [nil, digest, nil])
-        #expect(extent.keptImages(of: merged, in: current) == [own: digest])
+        #expect(extent.release(of: app, defaultCounts: [], over: current, at: .zero).images == [own: digest])
         #expect(AppCommand.deploy(app, extent: extent).imagesToResolve(in: current).map(\.name) == ["web"])
     }
 }

@@ -5,6 +5,7 @@ import Testing
 @testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarPlanning
 @testable import StellarState
 
 /// Tests the rescheduling rules on the planner alone, without nodes.

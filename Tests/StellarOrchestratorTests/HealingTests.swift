@@ -152,7 +152,7 @@ struct HealingTests {
             nodes.takeDown("n2")
             let advice = try await nodes["n1"].view.why("demo").last ?? ""
             #expect(
-                advice.hasSuffix("If n2 is gone for good, run: sctl node remove --gone --move-apps n2."),
+                advice.hasSuffix("If n2 is gone for good, run: `sctl node remove --gone --move-apps n2`."),
                 "\(advice)"
             )
             for value in [[UInt8(1)], nil] {

@@ -38,10 +38,23 @@ struct HistoryTests {
             #expect(history.map(\.id) == [before[1].id, before[0].id, before[1].id])
             #expect(history[0].command == "rollback to 1" && history[0].changes == ["web: variable VERSION"])
             #expect(history[2] == before[1])
-            // Version 0.4.0 shows this field to every role.
+            // Every role sees this field.
             #expect(AppHistory(of: "demo", in: node.reconciler.store).revisions[0].changes == ["web: variables"])
-            try await node.apps.rollback("demo", to: "") { _ in }
-            try expectEqual(environment(nodes), ["VERSION=2"])
+        }
+    }
+
+    @Test func aSecondRollbackGoesFurtherBack() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            for version in 1...3 { try await apps.create(app(version)) { _ in } }
+            for version in [2, 1] {
+                try await apps.rollback("demo", to: "") { _ in }
+                try expectEqual(environment(nodes), ["VERSION=\(version)"])
+            }
+            let error = await #expect(throws: AppError.self) { try await apps.rollback("demo", to: "") { _ in } }
+            #expect(error?.code == .notFound)
+            try await apps.rollback("demo", to: "3") { _ in }
+            try expectEqual(environment(nodes), ["VERSION=3"])
         }
     }
 
@@ -69,7 +82,9 @@ struct HistoryTests {
             let other = try nodes["n2"]
             var expected = try other.view.history(of: "demo")
             let desired = try other.reconciler.cache.current.desired("demo")
-            try await other.store.write(AppHistory(of: "demo", in: other.store).mark(desired, failure: "it failed"))
+            try await other.store.write(
+                AppHistory(of: "demo", in: other.store).mark(desired.release, failure: "it failed")
+            )
             expected[0].failure = "it failed"
             try expectEqual(other.view.history(of: "demo"), expected)
             #expect(expected[0].node == "n1")
@@ -106,6 +121,7 @@ struct HistoryTests {
             var restored = try node.reconciler.cache.current.desired("demo")
             let history = AppHistory(of: "demo", in: node.store)
             try await node.store.write(history.record(&restored, replacing: nil, node: "n1", time: 0))
+            #expect(restored.release.id.number == 3 && restored.release.parent?.number == 1)
             try await node.apps.rollback("demo", to: "") { _ in }
             try expectEqual(environment(nodes), ["VERSION=1"])
         }

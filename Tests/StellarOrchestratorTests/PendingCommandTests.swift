@@ -92,10 +92,10 @@ import Testing
             let one = try nodes["n1"]
             let queue = one.apps.commands.pending.queue
             let commands: [AppCommand] = [.deploy(.sample("demo", [.sample("other")])), .deploy(app), .stop("demo")]
-            let tickets = commands.map { queue.add(PendingCommand.Record(command: $0)) }
+            let tickets = commands.map { queue.add(ChangeRequest($0)) }
             try await one.apps.commands.run(.deploy(app)) { _ in }
             #expect(throws: AppError.self) { try queue.checkNotCancelled(tickets[0]) }
-            let next = queue.add(PendingCommand.Record(command: .stop("demo")))
+            let next = queue.add(ChangeRequest(.stop("demo")))
             #expect(queue.commands(before: next).map(\.ticket) == [tickets[1], tickets[2]])
         }
     }
@@ -141,7 +141,7 @@ import Testing
     /// Two creates pull images at the same time, and the earlier one is done first.
     @Test func laterOfTwoDeploysWins() async throws {
         try await FakeNodes.with { nodes in
-            let (one, other) = (try nodes["n1"], try nodes["n3"])
+            let one = try nodes["n1"]
             let hasImages = Mutex(false)
             nodes.state.withLock {
                 $0.tamper = { call, _ in
@@ -151,18 +151,14 @@ import Testing
                 }
             }
             async let outcome = failure { try await one.apps.create(app) { _ in } }
-            try await eventually("the others know of the earlier one") {
-                try await nodes.exchangeAll()
-                return other.store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
+            let earlier = try await eventually("the earlier one is pending") {
+                one.store.pendingCommands(on: ["n1"], AppCache())["demo"]
             }
-            let later = PendingCommand.Record(command: .deploy(app))
-            try await other.store.write([
-                StoreChange(PendingCommand.table.storeKey(NestedKey("n3", "demo")), later.encoded)
-            ])
-            try await nodes.exchangeAll()
+            let later = PendingCommand.table.put(.deploy(app), at: NestedKey("n3", "demo"))
+            let stamp = StoreStamp(rawValue: earlier.write.stamp.rawValue + 1)
+            try await one.store.take([StoreEntry(later.key, later.value, stamp: stamp, origin: "n3")])
             hasImages.withLock { $0 = true }
             let error = await outcome as? AppError
-            // n3 resumes any pending command that it finds, which may already be complete.
             #expect(
                 error?.message.contains("superseded by a newer command (deploy) for demo from n3") == true,
                 "\(String(describing: error))"
@@ -170,71 +166,54 @@ import Testing
         }
     }
 
-    @Test func daemonResumesCommandAfterRestart() async throws {
+    @Test(arguments: ["deploy", "start", "scale"]) func anInterruptedCommandIsNotResumed(verb: String) async throws {
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
-            _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+            if verb != "deploy" {
+                try await one.apps.create(app) { _ in }
+                try await one.apps.commands.run(.stop("demo")) { _ in }
+            }
+            let before = one.reconciler.cache.current.versions["demo"]
+            let command: AppCommand =
+                verb == "deploy" ? .deploy(app) : verb == "start" ? .start("demo") : .scale("demo", replicas: 3)
+            let error = try await whilePulling(nodes, { try await one.apps.commands.run(command) { _ in } }) {
                 try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
-            try await eventually("it runs") { nodes.running.values.joined().count == 3 }
+            #expect(error != nil)
             try await eventually("nothing is under way") {
                 try nodes["n1"].store.pendingCommands(on: ["n1"], AppCache()).isEmpty
             }
+            try await nodes.settle()
+            try expectEqual(nodes["n1"].reconciler.cache.current.versions["demo"], before)
+            #expect(nodes.running.isEmpty)
         }
     }
 
-    /// A restarted daemon accepts commands at once, but resumes interrupted ones only after it has synced with a peer.
-    @Test func deleteCancelsInterruptedDeployBeforeItResumes() async throws {
+    @Test func anInterruptedDeployDoesNotCancelTheNextOne() async throws {
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
-                try await nodes.restart("n1")
-            }
-            let restarted = try nodes["n1"]
-            try await restarted.apps.delete("demo") { _ in }
-            await expectEmpty(restarted.view.applications())
-            #expect(restarted.apps.commands.pending.interrupted().isEmpty)
-            // The record of the cancelled deploy must not cancel the next one.
-            nodes.state.withLock { $0.tamper = nil }
-            try await restarted.apps.create(app) { _ in }
-        }
-    }
-
-    @Test(arguments: [false, true])
-    func aDaemonThatLostItsDiskLearnsOfItsCommandsFromOthers(isOver: Bool) async throws {
-        try await FakeNodes.with { nodes in
-            if isOver {
-                try await nodes["n1"].apps.create(app) { _ in }
-                try await nodes["n1"].apps.delete("demo") { _ in }
-            }
-            let pending = PendingCommand.Record(command: .deploy(app))
-            let stamp = StoreStamp(rawValue: 1 << 40)
-            let key = PendingCommand.table.storeKey(NestedKey("n1", "demo"))
-            try await nodes["n1"].store.take([StoreEntry(key, pending.encoded, stamp: stamp, origin: "n1")])
-            // The daemon resumes a command that has not been superseded.
-            try await eventually("the command has its outcome") {
-                let isKnown = try nodes["n1"].store.value(key.bucket, key.key) != nil
-                return !isKnown && nodes.running.values.joined().count == (isOver ? 0 : 3)
-            }
-        }
-    }
-
-    @Test(arguments: ["start", "scale"]) func anInterruptedCommandDoesNotBecomeADeploy(verb: String) async throws {
-        try await FakeNodes.with { nodes in
-            let one = try nodes["n1"]
-            try await one.apps.create(app) { _ in }
-            let images = try one.apps.context.cache.current.desired("demo").images
-            try await one.apps.commands.run(.stop("demo")) { _ in }
-            one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
-            let command: @Sendable () async throws -> Void = {
-                try await one.apps.commands.run(verb == "start" ? .start("demo") : .scale("demo", replicas: 3)) { _ in }
-            }
-            _ = try await whilePulling(nodes, command) {
                 try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
-            try await eventually("it runs") { nodes.running.values.joined().count == 3 }
-            let after = try nodes["n1"].apps.context.cache.current.desired("demo")
-            #expect(after.images == images && after.stopped.isEmpty && after.scaled.isEmpty == (verb == "start"))
+            try await nodes["n1"].apps.create(app) { _ in }
+            #expect(nodes.running.values.joined().count == 3)
+        }
+    }
+
+    /// A daemon that lost its disk receives the records of its old commands from other nodes.
+    @Test(arguments: [false, true]) func aDaemonDeletesCommandsThatItIsNotRunning(wasDeleted: Bool) async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            if wasDeleted {
+                try await one.apps.create(app) { _ in }
+                try await one.apps.delete("demo") { _ in }
+            }
+            let key = NestedKey("n1", "demo")
+            let pending = PendingCommand.table.put(.deploy(app), at: key)
+            let stamp = StoreStamp(rawValue: 1 << 40)
+            try await one.store.take([StoreEntry(pending.key, pending.value, stamp: stamp, origin: "n1")])
+            try await eventually("the record is gone") { !one.store.contains(key, in: PendingCommand.table) }
+            #expect(one.reconciler.cache.current.apps.isEmpty && nodes.running.isEmpty)
         }
     }
 }

@@ -58,6 +58,7 @@ struct ReadinessTests {
             let message = error?.message ?? ""
             #expect(message.hasPrefix("demo.web.0: not ready within 1s"), "\(message)")
             #expect(message.hasSuffix("last words of demo.web.0"), "\(message)")
+            #expect(error?.outcome == .stopped)
             #expect(nodes.running.values.joined().count == 1)
         }
     }

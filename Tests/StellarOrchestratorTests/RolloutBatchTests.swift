@@ -5,6 +5,7 @@ import Testing
 @testable import DaemonFakes
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarPlanning
 @testable import StellarState
 
 /// Tests the batches of a rollout, without nodes.
@@ -13,6 +14,8 @@ import Testing
 
     private func app(_ replicas: Int, _ image: String, _ change: (inout Service) -> Void = { _ in }) -> App {
         var service = Service(name: "web", image: "docker.io/library/\(image):latest", replicas: replicas)
+        // Without a port, a single replica would stop first.
+        if replicas == 1 { service.endpoints = [Endpoint(service: "web", protocol: .tcp, port: 80)] }
         change(&service)
         return App(name: "shop", services: [service])
     }
@@ -27,7 +30,7 @@ import Testing
         let before = try desired(old)
         var input = PlacementInput(nodes: nodes.filter { !away.contains($0.id) })
         input.unavailable = nodes.filter { away.contains($0.id) }
-        var state = try desired(new, keeping: before.assignment).rollout(from: before)
+        var state = try desired(new, keeping: before.assignment).rollout(from: before, .updating(.init()))
         var turns: [[String]] = []
         while !state.outdatedReplicas.isEmpty {
             try #require(turns.count < 100)
@@ -44,6 +47,12 @@ import Testing
             from: previous,
             input
         )
+    }
+
+    private func failure(
+        of replica: ContainerID = ContainerID(app: "shop", service: "web", replica: 0).run(0)
+    ) -> DeployFailure {
+        DeployFailure(.rolledBack, of: replica, because: "it fails")
     }
 
     @Test func extraReplicaStartsFirstThenOthersAreReplacedInPlace() throws {
@@ -120,24 +129,6 @@ import Testing
         #expect(error?.message.hasPrefix("./app.db is a directory here, but a file") == true)
     }
 
-    @Test(arguments: [1, 300_000]) func aFallbackThatDoesNotFitIsReported(bytes: Int) throws {
-        var state = try desired(app(1, "web"))
-        state.rollout = Rollout(former: [])
-        state.command = String(repeating: "ab", count: bytes)
-        let fits = state.fallingBack(to: state, working: ["web"]) != nil
-        #expect(fits == (bytes == 1))
-    }
-
-    @Test(arguments: [0, 1, nil]) func aCrashGetsNoRestartAdvice(status: UInt32?) throws {
-        let state = try desired(app(1, "worker") { $0.restart = .always })
-        let id = ContainerID(app: "shop", service: "web", replica: 0)
-        var replica = try #require(state.replicas(among: [id], areWatched: true).first)
-        var slot = SlotStatus(state: .restarting)
-        slot.exitStatus = status
-        replica.status = ReplicaStatus(slot, endpoints: [])
-        #expect(replica.explain(exit: "exited").contains("set restart") == (status == 0))
-    }
-
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]
@@ -154,7 +145,7 @@ import Testing
     func replicaCountStaysWithinBoundsDuringRollout(_ replicas: Int, _ parallel: Int) throws {
         let new = app(replicas, "v2") { $0.update.maxParallel = parallel }
         let before = try desired(app(replicas, "v1"))
-        var state = try desired(new, keeping: before.assignment).rollout(from: before)
+        var state = try desired(new, keeping: before.assignment).rollout(from: before, .updating(.init()))
         while !state.outdatedReplicas.isEmpty {
             let next = try state.nextBatch(PlacementInput(nodes: nodes))
             let (now, then) = (state.placed, next.placed)
@@ -189,31 +180,38 @@ import Testing
             $0.lostAfter = .seconds(5)
             $0.update.maxParallel = 2
         }
-        try expectNil(desired(new, keeping: before.assignment).rollout(from: before).rollout)
+        try expectNil(desired(new, keeping: before.assignment).rollout(from: before, .updating(.init())).rollout)
     }
 
     @Test func aRollbackLeavesAStoppedServiceReadyToStart() throws {
-        var before = try desired(app(0, "v1"))
-        before.stopped = [before.app.services[0].name: 2]
-        var deploy = try desired(app(3, "v2"))
-        deploy.rollout = Rollout(former: [before.rollbackTarget])
-        let back = try deploy.rollback(PlacementInput(nodes: nodes), broken: [], because: "it fails")
-        #expect(back.app == before.app && back.stopped == before.stopped)
+        var before = try desired(app(2, "v1"))
+        before.impose(.stop(service: "web"))
+        before.resize("web")
+        let input = PlacementInput(nodes: nodes)
+        let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 1, isRestricted: false)
+        let up = AppCommand.deploy(app(3, "v2"), extent: DeployExtent(startsStopped: true))
+        var deploy = try #require(try up.apply(to: before, with: inputs))
+        try #require(deploy.assignment.count == 3)
+        deploy.rollout = Rollout(.updating(.init()), former: [.init(before.release)])
+        let back = try deploy.rollingBack(after: failure(), input)
+        #expect(back.app == before.app && back.assignment.isEmpty)
+        #expect(back.override(of: "web").isStopped && back.wantedReplicas(of: "web") == 2)
     }
 
     @Test func rollbackRemovesFailedReplicasFirst() throws {
         let before = try desired(app(3, "v1"))
         let input = PlacementInput(nodes: nodes)
-        let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before).nextBatch(input)
+        let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before, .updating(.init()))
+            .nextBatch(input)
         let bad = try #require(first.assignment.entries.last?.slot)
-        let back = try first.rollback(input, broken: [bad], because: "it fails")
+        let back = try first.rollingBack(after: failure(of: bad), input)
         #expect(back.app == before.app && back.assignment == before.assignment && back.rollout == nil)
-        #expect(back.rollbackReason == "it fails")
+        #expect(back.lastFailure == failure(of: bad))
         // In the middle, too, and when a later command came in between.
         let second = try first.nextBatch(input)
-        let third = try desired(app(3, "v3"), keeping: second.assignment).rollout(from: second)
-        #expect(third.rollout?.former.first?.app == before.app && third.rollout?.former.count == 2)
-        var again = try third.nextBatch(input).rollback(input, broken: [], because: "it fails")
+        let third = try desired(app(3, "v3"), keeping: second.assignment).rollout(from: second, .updating(.init()))
+        #expect(third.rollout?.former.first?.release.app == before.app && third.rollout?.former.count == 2)
+        var again = try third.nextBatch(input).rollingBack(after: failure(), input)
         for _ in 0..<20 where again.rollout != nil { again = try again.nextBatch(input) }
         #expect(again.app == before.app && again.rollout == nil && again.assignment.count == 3)
     }
@@ -222,7 +220,7 @@ import Testing
     @Test func rolloutEndsIfOldReplicasAreUnassigned() throws {
         var state = try desired(app(2, "v2"))
         let lost = ContainerID(app: "shop", service: "web", replica: 9)
-        state.rollout = Rollout(former: [Rollout.OldRevision(app: app(2, "v1"), images: [:], slots: [lost])])
+        state.rollout = Rollout(.updating(.init()), former: [.init(Release(app: app(2, "v1")), slots: [lost])])
         try expectEmpty(state.nextBatch(PlacementInput(nodes: nodes)).outdatedReplicas)
     }
 
@@ -237,10 +235,15 @@ import Testing
 
     @Test func rolloutRecordRoundTrips() throws {
         let before = try desired(app(3, "v1"))
-        var first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before)
-            .nextBatch(PlacementInput(nodes: nodes)).paused(because: "why not")
-        first.images = ["docker.io/library/v2:latest": "sha256:" + String(repeating: "a", count: 64)]
-        first.rollbackReason = "it fails"
+        var first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before, .updating(.init()))
+            .nextBatch(PlacementInput(nodes: nodes))
+        first.release.images = ["docker.io/library/v2:latest": "sha256:" + String(repeating: "a", count: 64)]
+        try expectEqual(DesiredApp(decoding: first.encoded), first)
+        first.rollout?.phase = .stopping(failure(), failed: ["web"])
+        first.release.stop = Release.Stop(failure: failure(), unchanged: ["web"], mayHaveMigrated: true)
+        first.release.upgradedReplicas = [first.app.slots[0]: first.app.services[0]]
+        first.impose(.scale(service: "web", replicas: 2))
+        first.lastFailure = failure()
         try expectEqual(DesiredApp(decoding: first.encoded), first)
     }
 
@@ -259,7 +262,7 @@ import Testing
         before.addImageVolumes([old.services[0].image: ["/data"]])
         input.imageVolumes = [new.services[0].image: ["/data"]]
         let first = try firstBatch(of: new, from: before, input)
-        let back = try first.rollback(PlacementInput(nodes: nodes), broken: [], because: "it failed")
+        let back = try first.rollingBack(after: failure(), PlacementInput(nodes: nodes))
         #expect(back.app == before.app && back.assignment == before.assignment)
     }
 

@@ -62,7 +62,7 @@ struct RolloutTests {
             }
             #expect(new.count == 3 && new.allSatisfy { $0.firstIndex(of: .running) == $0.count - 1 }, "\(new)")
             let desired = try #require(try nodes["n1"].reconciler.cache.current.apps["demo"])
-            #expect(desired.rollout == nil && desired.rollbackReason.isEmpty)
+            #expect(desired.hasSucceeded)
         }
     }
 
@@ -111,14 +111,17 @@ struct RolloutTests {
         }
     }
 
-    @Test func pausedRolloutWaitsForTheUser() async throws {
+    @Test func everyCommandWorksAfterADeployHasStopped() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             for name in ["n1", "n2", "n3"] { try nodes[name].host.state.withLock { $0.badVariables = ["VERSION=2"] } }
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.create(app("2") { $0.onFailure = .pause }) { _ in }
             }
-            #expect(error?.message.contains("the rollout of demo is paused: demo.web.3 failed") == true)
+            let message = error?.message ?? ""
+            #expect(error?.outcome == .stopped && message.hasPrefix("demo.web.3 failed"), "\(message)")
+            #expect(message.contains("the failure action of demo.web is pause. Previous version: web"), "\(message)")
+            try expectNil(nodes["n1"].reconciler.cache.current.desired("demo").rollout)
             try expectEqual(versions(nodes), ["1"])
             #expect(count(nodes) == 3)
             for replicas in [2, 5, 3] {
@@ -128,26 +131,37 @@ struct RolloutTests {
             }
             // Fix the cause of the failure.
             for name in ["n1", "n2", "n3"] { try nodes[name].host.state.withLock { $0.badVariables = [] } }
-            try await nodes["n3"].apps.rollout("demo", .resume) { _ in }
+            try await nodes.exchangeAll()
+            try await nodes["n3"].apps.create(app("2")) { _ in }
             try expectEqual(versions(nodes), ["2"])
             #expect(count(nodes) == 3)
-            let none = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.rollout("demo", .undo) { _ in }
-            }
-            #expect(none?.code == .failedPrecondition && none?.message.contains("demo") == true)
+            try await nodes["n3"].apps.rollback("demo", to: "") { _ in }
+            try expectEqual(versions(nodes), ["1"])
         }
     }
 
-    @Test func aRolloutCanBeUndone() async throws {
+    @Test func aScaleDoesNotSupersedeARollout() async throws {
+        try await FakeNodes.withGossip { nodes in
+            try await nodes["n1"].apps.create(app("1")) { _ in }
+            async let changed = words {
+                try await nodes["n1"].apps.create(app("2") { $0.minHealthyTime = .seconds(1) }) { _ in }
+            }
+            try await eventually("both versions run") { try versions(nodes) == ["1", "2"] }
+            try await nodes["n2"].apps.scale("demo", to: 2) { _ in }
+            await expectEqual(changed, "")
+            try await eventually("two new replicas run") { try versions(nodes) == ["2"] && count(nodes) == 2 }
+        }
+    }
+
+    @Test func aRollbackCancelsARollout() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             async let changed = words {
                 try await nodes["n1"].apps.create(app("2") { $0.minHealthyTime = .seconds(100) }) { _ in }
             }
             try await eventually("both versions run") { try versions(nodes) == ["1", "2"] }
-            try await nodes["n2"].apps.rollout("demo", .pause) { _ in }
-            await expectValue(changed) { $0.contains("rollout pause") }
-            try await nodes["n3"].apps.rollout("demo", .undo) { _ in }
+            try await nodes["n3"].apps.rollback("demo", to: "") { _ in }
+            await expectValue(changed) { $0.contains("superseded by a newer command (rollback to 1) for demo from n3") }
             try await eventually("the old version runs alone") {
                 try versions(nodes) == ["1"] && count(nodes) == 3
             }

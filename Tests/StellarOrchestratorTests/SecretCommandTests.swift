@@ -102,7 +102,9 @@ struct SecretCommandTests {
                 }
             }
             func plan(empty: Set<String>) async throws {
-                _ = try await apps.commands.dryRun(.deploy(app(source: nil)), secrets: ["pw"], emptySecrets: empty)
+                var request = ChangeRequest(.deploy(app(source: nil)))
+                request.secrets = SecretInput(values: ["pw": []])
+                _ = try await apps.commands.dryRun(request, emptySecrets: empty)
             }
             // An optional secret may be empty from the start.
             for _ in 1...2 { try await deploy([]) }
@@ -134,7 +136,7 @@ struct SecretCommandTests {
             #expect(tooMany.contains("at most 100"))
             let limited = Requester(role: .deploy, apps: ["other"])
             let refusal = await message {
-                try await Requester.$current.withValue(limited) { try await set("x", on: apps) }
+                _ = try await apps.secrets.set("pw", of: "demo", to: Array("x".utf8), replaces: true, by: limited)
             }
             #expect(refusal.contains("limited to the apps other") && refusal.contains("-p APP"))
             #expect(apps.secrets.secrets(of: "demo").versions.isEmpty)

@@ -59,14 +59,15 @@ import Testing
         }
     }
 
-    @Test func aRemovedGlobalServiceLeavesTheSpec() async throws {
+    @Test func aGlobalServiceCanBeRemoved() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps
             var global = App.sample("demo", [.sample("agent"), .sample("web")])
             global.services[0].isGlobal = true
             try await apps.create(global) { _ in }
             try await apps.delete("demo.agent") { _ in }
-            try expectEqual(apps.context.cache.current.desired("demo").app.services.map(\.name), ["web"])
+            try expectEqual(apps.context.cache.current.desired("demo").services.map(\.name), ["web"])
+            #expect(Array(nodes.running.values.joined()) == ["demo.web.0"])
         }
     }
 
@@ -79,16 +80,16 @@ import Testing
             try await apps.commands.run(.stop("demo")) { _ in }
             let deploy = AppCommand.deploy(.sample("demo", [.sample("web")]), keepingScaleOf: ["web"])
             let stopped = await apps.commands.latest("demo")
-            #expect(deploy.spec(given: stopped)?.services[0].replicas == 0 && deploy.notes(given: stopped).count == 1)
+            #expect(deploy.spec(given: stopped)?.services[0].replicas == 0)
+            let warning = "demo.web stays stopped; to start it: `sctl start demo.web`"
+            try await expectEqual(apps.commands.dryRun(ChangeRequest(deploy)).warnings, [warning])
             let log = ProgressLog()
             try await apps.commands.run(deploy, log.report)
-            #expect(
-                log.all.compactMap(\.finding) == [.warning("demo.web stays stopped; to start it: sctl start demo.web")]
-            )
+            #expect(log.all.compactMap(\.finding) == [.warning(warning)])
             #expect(nodes.running.values.joined().isEmpty)
             try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 3)
-            try expectEqual(apps.context.cache.current.desired("demo").scaled, ["web"])
+            try expectEqual(apps.context.cache.current.desired("demo").override(of: "web").replicas, 3)
         }
     }
 
@@ -97,8 +98,10 @@ import Testing
             let apps = try nodes["n1"].apps
             try await apps.create(app) { _ in }
             try await apps.scale("demo.web", to: 5) { _ in }
-            let plan = try await apps.commands.dryRun(.deploy(app))
-            #expect(plan.warnings == ["demo.web stays scaled to 5; to use the app file's count: sctl scale demo.web 3"])
+            let plan = try await apps.commands.dryRun(ChangeRequest(.deploy(app)))
+            #expect(
+                plan.warnings == ["demo.web stays scaled to 5; to use the app file's count: `sctl scale demo.web 3`"]
+            )
             try await apps.create(app) { _ in }
             #expect(nodes.running.values.joined().count == 6)
             var changed = app
@@ -118,6 +121,24 @@ import Testing
             try await apps.rollback("demo", to: "") { _ in }
             try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 4)
+        }
+    }
+
+    @Test func onlyAnAdminBringsBackAPrivilegedService() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            var app = App.sample("demo", [.sample("web"), .sample("debug")])
+            app.services[1].privileged = true
+            try await apps.create(app) { _ in }
+            try await apps.delete("demo.debug") { _ in }
+            let revive = AppCommand.scale("demo.debug", replicas: 1)
+            let error = await #expect(throws: AppError.self) {
+                try await apps.commands.run(revive, by: Requester(role: .deploy)) { _ in }
+            }
+            #expect(error?.code == .permissionDenied)
+            let before = nodes.running.values.joined().count
+            try await apps.commands.run(revive) { _ in }
+            #expect(nodes.running.values.joined().count == before + 1)
         }
     }
 }

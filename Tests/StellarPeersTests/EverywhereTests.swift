@@ -88,13 +88,4 @@ struct EverywhereTests {
         let error = RPCError(of: StellarError(code, "why"))
         #expect(error.code == status && error.message == "why")
     }
-
-    @Test(arguments: [
-        (StoreConvergence.State.reached, "reached", false), (.behind(nil), "behind", true),
-        (.behind(.latest), "behind", true), (.dead, "dead", true), (.unreachable("why"), "unreachable", true),
-    ])
-    func convergenceHasAStateOnTheWire(state: StoreConvergence.State, text: String, hasReason: Bool) {
-        let message = ClusterConvergence(StoreConvergence(node: "b", state: state))
-        #expect(message.node == "b" && message.state == text && message.reason.isEmpty != hasReason)
-    }
 }

@@ -12,60 +12,22 @@ import Testing
 
 @Suite struct GossipKeyTests {
     private static let bytes = [UInt8](0..<32)
-    private static let text = GossipKeyText.base64(bytes)
 
     @Test func fingerprintIsSHA256Prefix() {
         // sha256sum of the 32 bytes 00 01 … 1f.
         #expect(GossipKey(Self.bytes)?.fingerprint == "630dcd2966c43366")
     }
 
-    @Test func theFirstStartStoresTheKeyForRootOnly() async throws {
+    @Test func keysAreStoredForRootOnly() async throws {
         try await TemporaryDirectory.with { directory in
             let file = KeyringFile(path: "\(directory)/keys.json")
-            try expectEqual(GossipKeySource.load("", file: file), .init())
-            #expect(access(file.path, F_OK) != 0)
-            let found = try GossipKeySource.load(Self.text, file: file)
-            #expect(found.keyring?.keys.map(\.bytes) == [Self.bytes] && found.warning == nil && found.isNew)
-            #expect(access(file.path, F_OK) != 0)
-            try file.save(try #require(found.keyring))
+            let error = #expect(throws: StartError.self) { try file.load() }
+            #expect(!file.exists && error?.description.contains(file.path) == true)
+            let keyring = Keyring(try #require(GossipKey(Self.bytes)))
+            try file.save(keyring)
             var status = stat()
             #expect(stat(file.path, &status) == 0 && status.st_mode & 0o777 == 0o600)
-            // The next start needs no flag.
-            try expectEqual(GossipKeySource.load("", file: file), .init(keyring: found.keyring))
-        }
-    }
-
-    @Test func readsGossipKeyFromFile() async throws {
-        try await TemporaryDirectory.with { directory in
-            try TemporaryDirectory.write("\(Self.text)\n".utf8, to: "\(directory)/key")
-            let found = try GossipKeySource.load("\(directory)/key", file: KeyringFile(path: "\(directory)/keys.json"))
-            #expect(found.keyring?.keys.map(\.bytes) == [Self.bytes])
-        }
-    }
-
-    @Test func keyringFileTakesPrecedenceOverFlag() async throws {
-        try await TemporaryDirectory.with { directory in
-            let file = KeyringFile(path: "\(directory)/keys.json")
-            let newer = try #require(GossipKey([UInt8](repeating: 7, count: 16)))
-            try file.save(Keyring(newer))
-            let found = try GossipKeySource.load(Self.text, file: file)
-            #expect(found.keyring?.keys == [newer])
-            #expect(found.warning?.contains(file.path) == true)
-            #expect(found.warning?.contains(Self.text) == false)
-        }
-    }
-
-    @Test(arguments: [
-        ("short", "neither base64 nor hexadecimal"), ("c2hvcnQ=", "5 bytes, but must have 16, 24 or 32"),
-        ("/no/such/file", "no file has that path"),
-    ])
-    func invalidKeysAreRejectedAndNotShown(_ text: String, _ reason: String) async throws {
-        try await TemporaryDirectory.with { directory in
-            let error = #expect(throws: StartError.self) {
-                try GossipKeySource.load(text, file: KeyringFile(path: "\(directory)/keys.json"))
-            }
-            #expect(error?.description.contains(reason) == true, "\(error)")
-            #expect(error?.description.contains(text) == false && error?.status == .badConfiguration)
+            try expectEqual(file.load(), keyring)
         }
     }
 

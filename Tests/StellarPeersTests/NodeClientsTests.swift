@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarTestKit
 import Testing
 
 @testable import DaemonFakes
@@ -8,7 +9,12 @@ import Testing
 @testable import StellarState
 
 struct NodeClientsTests {
-    @Test(arguments: ["127.0.0.1:1", "249.0.0.1:1"]) func errorNamesTheNode(address: String) async {
+    @Test func errorNamesTheNode() async { await expectErrorNamesTheNode(at: "127.0.0.1:1") }
+
+    /// Only the runner's network namespace keeps this call on the machine.
+    @Test(.requires(.root)) func errorHidesTheTunnelAddress() async { await expectErrorNamesTheNode(at: "249.0.0.1:1") }
+
+    private func expectErrorNamesTheNode(at address: String) async {
         let clients = NodeClients(tls: nil, isRemoved: { _ in false }, logger: FakeClusterNode.silent)
         var node = NodeView.unknown("berlin")
         node.address = address

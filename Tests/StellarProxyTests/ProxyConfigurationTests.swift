@@ -25,7 +25,7 @@ import Testing
                 version: caddy.version,
                 httpPort: 80,
                 httpsPort: 443,
-                ports: .init(names: 5, pages: 6)
+                pagesPort: 6
             )
             try await body(caddy, base, process)
         }

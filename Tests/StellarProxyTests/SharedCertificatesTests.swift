@@ -67,6 +67,14 @@ import Testing
         #expect(SharingStep.steps(here: dates(own), shared: dates(shared), now: Self.now) == steps)
     }
 
+    @Test func aStagingChallengeAlsoGoesWhereCaddyLooksForIt() {
+        let staging = Self.place("acme/acme-staging-v02.api.letsencrypt.org-directory/challenge_tokens/shop.org.json")
+        #expect(
+            staging.withoutStaging?.path == "acme/acme-v02.api.letsencrypt.org-directory/challenge_tokens/shop.org.json"
+        )
+        #expect(Self.challenge.withoutStaging == nil)
+    }
+
     @Test func oneNodeOrdersForEachHost() {
         let (hosts, nodes) = (Set((0..<90).map { "\($0).org" }), ["a", "b", "c"])
         var orders = ["a": CertificateOrders(), "b": CertificateOrders(), "c": CertificateOrders()]

@@ -23,7 +23,6 @@ struct PortExposureTests {
         assignment[ContainerID(app: name, service: "web", replica: 0)] = isAtHome ? "home-1" : "vps"
         var desired = DesiredApp(app: App(name: name, services: [service]), assignment: assignment, createdAt: 0)
         desired.group = isAtHome ? NodeGroups.main : "public"
-        desired.scopesPorts = true
         return desired
     }
 
@@ -43,25 +42,14 @@ struct PortExposureTests {
         #expect(again.map(\.nodes) == [["vps-2"]] && again.map(\.wasPrivate) == [false])
     }
 
-    @Test func olderAppKeepsItsPortsUntilADeployListsTheChange() throws {
-        let new = try app()
-        var old = new
-        old.scopesPorts = nil
-        #expect(opened(old, byAdding: server).map(\.wasPrivate) == [true])
-        let closed = PortExposure([new], nodes: all).closed(since: PortExposure([old], nodes: all))
+    @Test func aDeployListsThePortsThatItCloses() throws {
+        let closed = try PortExposure([app()], nodes: all).closed(since: PortExposure([app(mode: .mesh)], nodes: all))
         #expect(closed.map(\.nodes) == [["vps"]])
     }
 
-    @Test func olderAppStaysClosedOnANodeThatJoinsAnotherGroup() throws {
-        var old = try app()
-        old.scopesPorts = nil
-        old.group = nil
-        var newcomer = server
-        newcomer.isNewcomer = true
-        #expect(!PortTable([old], nodes: [newcomer]).entries[0].isOpen(on: "vps"))
-        #expect(opened(old, byAdding: newcomer).isEmpty)
-        newcomer.node.labels = [:]
-        #expect(opened(old, byAdding: newcomer).map(\.wasPrivate) == [true])
+    @Test func portOpensOnANodeThatJoinsTheGroup() throws {
+        let neighbor = PortNode(Node(id: "vps", address: ""), isPublic: true)
+        try expectEqual(opened(app(), byAdding: neighbor).map(\.wasPrivate), [true])
     }
 
     @Test func labelRemovesAGlobalReplicaUnlessItIsTheLast() throws {
@@ -93,15 +81,6 @@ struct PortExposureTests {
         var old = new
         old.assignment[ContainerID(app: "home", service: "web", replica: 0)] = "gone"
         #expect(PortExposure([new], nodes: all).closed(since: PortExposure([old], nodes: all)).isEmpty)
-    }
-
-    @Test func olderNodeOpensEveryPort() throws {
-        var view = NodeView.unknown("vps")
-        view.labels = server.node.labels
-        view.featureLevel = 0
-        let old = PortNode(view, addresses: NodeAddresses(public: ["203.0.113.1"], apiPort: 9000))
-        try expectEqual(opened(app(), byAdding: old).map(\.nodes), [["vps"]])
-        try expectEqual(opened(app(mode: .host), byAdding: old), [])
     }
 
     @Test func portsThatFollowReplicasAreListedBeforeAMove() throws {

@@ -106,14 +106,33 @@ struct PortTableTests {
     func appsCannotPublishInternalProxyPorts(port: String) throws {
         let thief = try app("a", [port])
         #expect(PortTable.objection(to: thief.app, among: [], front: [])?.contains("920 to 980") == true)
-        // An earlier version has accepted it.
+        // The nodes do not rely on that check.
         #expect(makeTable([thief]).entries.isEmpty && makeTable([thief]).refused.map(\.holder) == ["the proxy"])
+    }
+
+    @Test func aNewPortDoesNotExposeOldReplicas() throws {
+        func targets(from old: DesiredApp, to port: String) throws -> Int {
+            var changing = try app("a", [port])
+            changing.rollout = Rollout(.updating(.init()), former: [.init(old.release, slots: Set(old.ids(on: "n1")))])
+            let all = ["a.web": [Replica(address: one), Replica(address: two, number: 1)]]
+            return makeTable([changing]).forwards(on: "n1", all: all, own: all).flatMap(\.1.rules).count
+        }
+        try expectEqual(targets(from: app("a", ["127.0.0.1:81:80"]), to: "81:80"), 1)
+        try expectEqual(targets(from: app("a", ["81:80"]), to: "127.0.0.1:81:80"), 2)
+        var guarded = try app("a", [])
+        try expectEqual(targets(from: guarded, to: "81:80"), 2)
+        var http = Endpoint.HTTP()
+        http.users = ["me": "hash"]
+        guarded.app.services[0].endpoints = [
+            Endpoint(service: "http", protocol: .http, host: "x.test", port: 80, http: http)
+        ]
+        try expectEqual(targets(from: guarded, to: "81:80"), 1)
     }
 
     @Test func duringARolloutOldReplicasKeepTheirPort() throws {
         var changing = try app("a", ["80:9090"])
         let old = try app("a", ["80:8080"])
-        changing.rollout = Rollout(former: [.init(app: old.app, images: [:], slots: Set(old.ids(on: "n1")))])
+        changing.rollout = Rollout(.updating(.init()), former: [.init(old.release, slots: Set(old.ids(on: "n1")))])
         let all = ["a.web": [Replica(address: one), Replica(address: two, number: 1)]]
         let rules = makeTable([changing]).forwards(on: "n1", all: all, own: all).flatMap(\.1.rules)
         #expect(rules.map { $0.split(separator: " ").last } == ["10.0.0.2:8080", "10.0.1.2:9090"])

@@ -40,7 +40,7 @@ import Testing
         #expect(ProxyRoutes.holder(of: old.app, among: [old]) == nil)
         // A rollback could need the host name again.
         var leaving = app("z", [], since: 1)
-        leaving.rollout = Rollout(former: [.init(app: old.app, images: [:])])
+        leaving.rollout = Rollout(.updating(.init()), former: [.init(old.release)])
         #expect(ProxyRoutes.holder(of: new.app, among: [leaving])?.app == "z")
     }
 
@@ -80,7 +80,7 @@ import Testing
     @Test func duringARolloutEachReplicaIsDialledAtItsOwnPort() {
         var changing = app("shop", ["shop.test"], since: 1, port: 9090)
         let old = app("shop", ["shop.test"], since: 1, port: 8080)
-        changing.rollout = Rollout(former: [.init(app: old.app, images: [:], slots: Set(old.ids(on: "n")))])
+        changing.rollout = Rollout(.updating(.init()), former: [.init(old.release, slots: Set(old.ids(on: "n")))])
         let replicas = [0, 1].map { Replica(address: IPv4Address(172, 16, 0, 2 + UInt8($0)), number: $0) }
         let targets = ProxyRoutes([changing], replicas: ["shop.web": replicas]).files["shop.test"]
         #expect(targets?.map(\.description) == ["172.16.0.2:8080", "172.16.0.3:9090"])

@@ -23,29 +23,26 @@ struct SharedClaimsTests {
 
     private func desired(_ app: App) -> DesiredApp { DesiredApp(app: app, assignment: Assignment(), createdAt: 0) }
 
-    private func allows(_ app: App, among apps: [App] = [], grant: SharedGrant = SharedGrant()) -> Bool {
+    private func allows(_ app: App, among apps: [App] = []) -> Bool {
         let all = Dictionary(uniqueKeysWithValues: apps.map { ($0.name, desired($0)) })
         #expect(throws: Never.self) { try Requester(role: .deploy).checkClaims(of: app, among: all) }
         let login = Requester(
             role: .deploy,
             apps: ["shop-*"],
-            shared: grant,
             policy: PrivilegePolicy(allowedMounts: ["/srv"])
         )
         return (try? login.checkClaims(of: app, among: all)) != nil
     }
 
     @Test(arguments: [
-        ("new.org", true, false), ("Login.bank.org", false, false), ("Had.bank.org", true, true),
-        ("*.org", false, false),
-        ("203.0.113.7", false, false), ("a.shop.org", true, true), ("*.x.shop.org", false, true),
+        ("new.org", true), ("Login.bank.org", false), ("Had.bank.org", true), ("*.org", false), ("203.0.113.7", false),
+        ("a.shop.org", true), ("*.x.shop.org", false),
     ])
-    func hostsFollowGrant(host: String, byDefault: Bool, withGrant: Bool) {
-        let apps = [
-            app("bank", host: "*.bank.org"), app("shop-x", host: "had.bank.org"), app("shop-y", host: "*.shop.org"),
-        ]
-        #expect(allows(app("shop-x", host: host), among: apps) == byDefault)
-        #expect(allows(app("shop-x", host: host), among: apps, grant: SharedGrant(hosts: ["*.Shop.org"])) == withGrant)
+    func sharedHostsNeedOneDeployByAnAdmin(host: String, isAllowed: Bool) {
+        let others = [app("bank", host: "*.bank.org"), app("shop-y", host: "*.shop.org")]
+        let new = app("shop-x", host: host)
+        #expect(allows(new, among: others + [app("shop-x", host: "had.bank.org")]) == isAllowed)
+        #expect(allows(new, among: others + [new]))
     }
 
     @Test(arguments: [
@@ -60,7 +57,6 @@ struct SharedClaimsTests {
         ]
         let new = app("shop-back", joining: network)
         #expect(allows(new, among: apps) == isAllowed)
-        #expect(allows(new, among: apps, grant: SharedGrant(hosts: ["web"], networks: [network])))
         #expect(allows(new, among: apps + [new]))
     }
 
@@ -71,15 +67,14 @@ struct SharedClaimsTests {
     }
 
     @Test func guestCannotDisturbSharedNetwork() {
-        let apps = [app("bank", joining: "proxy", aliases: ["db"]), app("blog", joining: "proxy")]
-        let grant = SharedGrant(hosts: ["web", "f*", "d*", "bank-*"], networks: ["proxy"])
-        for alias in ["free", "nas", "DB", "api.example.com", "bank-web-1"] {
-            #expect(
-                allows(app("shop-x", joining: "proxy", aliases: [alias]), among: apps, grant: grant)
-                    == (alias == "free")
-            )
+        let apps = [
+            app("bank", joining: "proxy", aliases: ["db"]), app("blog", joining: "proxy"),
+            app("shop-x", joining: "proxy", aliases: ["kept"]),
+        ]
+        for alias in ["kept", "nas", "DB", "api.example.com", "bank-web-1"] {
+            #expect(allows(app("shop-x", joining: "proxy", aliases: [alias]), among: apps) == (alias == "kept"))
         }
-        #expect(!allows(app("shop-x", joining: "proxy", isInternal: true), among: apps, grant: grant))
+        #expect(!allows(app("shop-x", joining: "proxy", isInternal: true), among: apps))
         #expect(allows(app("shop-x", joining: "shop_x_back", isInternal: true), among: apps))
     }
 
@@ -91,22 +86,13 @@ struct SharedClaimsTests {
         let apps = [app("shop-x"), guest, app("db", joining: "data", aliases: ["postgres"])]
         let new = app("shop-x") { $0.aliases = [alias] }
         #expect(allows(new, among: apps) == isAllowed)
-        #expect(allows(new, among: apps, grant: SharedGrant(hosts: [alias])))
+        #expect(allows(new, among: [new] + apps.dropFirst()))
     }
 
-    @Test(arguments: [("*", false), ("*.bank.org", false), ("pr-*.bank.org", true), ("pr-1.bank.org", true)])
-    func broadPatternTakesNoNameFromAnotherAppsWildcard(pattern: String, isAllowed: Bool) {
-        let apps = [app("bank", host: "*.bank.org")]
-        #expect(
-            allows(app("shop-x", host: "pr-1.bank.org"), among: apps, grant: SharedGrant(hosts: [pattern])) == isAllowed
-        )
-    }
-
-    @Test(arguments: [("db", true), ("new.bank.org", true), ("www.bank.org", false), ("api.example.com", false)])
+    @Test(arguments: [("db", true), ("www.bank.org", false), ("api.example.com", false)])
     func firstMemberCannotPlantHostName(alias: String, isAllowed: Bool) {
-        let grant = SharedGrant(hosts: ["*.bank.org"], networks: ["mail"])
-        let new = app("shop-x", joining: "mail", aliases: [alias])
-        #expect(allows(new, among: [app("bank", host: "www.bank.org")], grant: grant) == isAllowed)
+        let apps = [app("bank", host: "www.bank.org"), app("shop-x", joining: "mail")]
+        #expect(allows(app("shop-x", joining: "mail", aliases: [alias]), among: apps) == isAllowed)
     }
 
     @Test func newAppStaysOffDefaultNetwork() {
@@ -117,10 +103,11 @@ struct SharedClaimsTests {
         #expect(Requester(role: .deploy).confining(plain, replacing: nil) == plain)
     }
 
-    @Test func portsNeedGrantUnlessKept() {
+    @Test func portsNeedOneDeployByAnAdmin() {
         let new = app("shop-x") { $0.ports = [PublishedPort(8080...8081, to: 80)] }
-        #expect(!allows(new) && !allows(new, grant: SharedGrant(ports: ["8080"])))
-        #expect(allows(new, among: [new]) && allows(new, grant: SharedGrant(ports: ["8000-8999"])))
+        let narrower = app("shop-x") { $0.ports = [PublishedPort(8080...8080, to: 80)] }
+        #expect(!allows(new) && !allows(new, among: [narrower]))
+        #expect(allows(new, among: [new]) && allows(narrower, among: [new]))
     }
 
     @Test func hostDirectoryOfAnotherAppIsRefused() {
@@ -130,14 +117,10 @@ struct SharedClaimsTests {
         #expect(allows(apps[0]) && allows(apps[0], among: apps) && !allows(apps[0], among: [apps[1]]))
     }
 
-    @Test func grantSurvivesCertificate() {
+    @Test func limitsSurviveCertificate() {
         var identity = AccessIdentity(cluster: "c", role: .deploy, name: "ci")
-        identity.shared = SharedGrant(hosts: ["*.org"], networks: ["a_b"], ports: ["80-90"])
-        #expect(AccessIdentity(uri: identity.uri) == nil)
-        identity.apps = ["shop"]
+        identity.apps = ["shop", "blog-*"]
         #expect(AccessIdentity(uri: identity.uri) == identity)
-        for suffix in ["/port%3D0", "/other%3Da", "/bank"] {
-            #expect(AccessIdentity(uri: identity.uri + suffix) == nil)
-        }
+        for suffix in ["/port%3D80", "/", "/%"] { #expect(AccessIdentity(uri: identity.uri + suffix) == nil) }
     }
 }

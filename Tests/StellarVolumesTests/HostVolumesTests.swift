@@ -196,7 +196,7 @@ import Testing
             try await host.trash(item(1, status("three")))
             try await expectEqual(host.trashed(), [item(1, status("three"))])
             let refusal = await #expect(throws: StellarError.self) { try await host.withRoom(for: 1, of: id) {} }
-            #expect(refusal?.message.hasSuffix("sctl volumes delete shop.data --purge --trash-only") == true)
+            #expect(refusal?.message.hasSuffix("`sctl volumes delete shop.data --purge --trash-only`") == true)
             try await expectEqual(host.sizes(of: [token(1)], isEstimate: false), [token(1): 2 << 20])
             try await shell(in: folder, fill)
             try await host.purge(token(1))

@@ -51,7 +51,6 @@ package final class FakeStoreNetwork: Sendable {
     /// Runs `body` while the stores of these nodes are running.
     package static func with(
         _ names: [String],
-        trust: StoreTrust = .gossip,
         _ body: (FakeStoreNetwork, [String: ReplicatedStore]) async throws -> Void
     ) async throws {
         try await TemporaryDirectory.with { path in
@@ -72,8 +71,7 @@ package final class FakeStoreNetwork: Sendable {
                     group.addTask {
                         await store.synchronize(
                             gossip: FakeStoreGossip(network: network, node: name),
-                            peers: FakeStoreTransport(network: network, node: name),
-                            trust: trust
+                            peers: FakeStoreTransport(network: network, node: name)
                         )
                     }
                 }

@@ -1,9 +1,53 @@
+import StellarAPI
+import StellarBackup
 import StellarCore
 import StellarOrchestrator
 import StellarState
 
+extension Requester {
+    /// The user for whom all shorthands act.
+    static let admin = Requester(role: .admin)
+}
+
+extension ChangeRequest {
+    init(_ command: AppCommand) { self.init(command, by: .admin) }
+}
+
+extension CommandRunner {
+    @discardableResult
+    func run(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write? {
+        try await run(command, by: .admin, progress)
+    }
+}
+
+extension SecretCommands {
+    func set(_ name: String, of app: String, to value: [UInt8], replaces: Bool) async throws -> AppCommand? {
+        try await set(name, of: app, to: value, replaces: replaces, by: .admin)
+    }
+
+    func delete(_ name: String, of app: String) async throws { try await delete(name, of: app, by: .admin) }
+}
+
+extension BackupCoordinator {
+    func backUp(report: @escaping BackupReporter) async throws { try await backUp(by: .admin, report: report) }
+
+    func backUp(_ request: BackupRunRequest, report: @escaping BackupReporter) async throws {
+        try await backUp(request, by: .admin, report: report)
+    }
+
+    func planRestore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
+        try await planRestore(request, by: .admin, report: report)
+    }
+
+    func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
+        try await restore(request, by: .admin, report: report)
+    }
+}
+
 /// Shorthands that run commands as the API handlers do, for scripts and tests.
 extension Orchestrator {
+    var volumes: VolumeCommands { volumes(for: .admin) }
+
     @discardableResult
     func create(
         _ app: App,
@@ -27,12 +71,16 @@ extension Orchestrator {
         try await commands.run(.delete(name), progress)
     }
 
-    func rollout(_ name: String, _ change: AppCommand.RolloutChange, _ progress: @escaping ProgressHandler) async throws
-    {
-        try await commands.run(.rollout(name, change), progress)
-    }
-
-    func rollback(_ name: String, to id: String, _ progress: @escaping ProgressHandler) async throws {
-        try await commands.run(commands.rollbackCommand(for: name, to: id), progress)
+    /// Rolls back even if the data may have been migrated, unless `confirms` is false.
+    @discardableResult
+    func rollback(
+        _ name: String,
+        to id: String,
+        confirms: Bool = true,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write? {
+        var request = ChangeRequest(try await commands.rollbackCommand(for: name, to: id))
+        request.allowsMigratedData = confirms
+        return try await commands.run(request, progress)
     }
 }

@@ -155,6 +155,7 @@ struct SimulatedRemoteNode: AppNode {
     func apply(
         _ records: AppRecords,
         _ occasion: Occasion,
+        by requester: Requester,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppOutcome {
         try await call { try await $0.apply(records, occasion, progress) }
@@ -171,10 +172,14 @@ struct SimulatedRemoteNode: AppNode {
         return lines ?? []
     }
 
-    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+    func perform(
+        _ request: VolumeRequest,
+        by requester: Requester,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
         try await cluster.call(index, from: life) { [isRunning = OperatorCommand.isRunning] daemon in
             try await OperatorCommand.$isRunning.withValue(isRunning) {
-                try await daemon.node.perform(request, progress)
+                try await daemon.node.perform(request, by: requester, progress)
             }
         }
     }

@@ -481,7 +481,7 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
 
     // A simulated host has no host paths.
     func checkHostPaths(_ paths: [String], for user: HostPathUser) {}
-    func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) {}
+    func recordHostPaths(_ paths: [String], for user: HostPathUser) {}
 
     func shortage() async -> String? {
         self.disk.isFull && self.simulation?.cluster.storage != nil ? "the disk is full" : nil

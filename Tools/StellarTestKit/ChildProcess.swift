@@ -50,9 +50,18 @@ package enum ChildProcess {
         )
         return Result(
             status: status(result.terminationStatus),
-            output: result.standardOutput,
-            errors: result.standardError
+            output: withoutCluster(result.standardOutput, of: [program] + arguments),
+            errors: withoutCluster(result.standardError, of: [program] + arguments)
         )
+    }
+
+    /// Removes the option with which a test has pointed sctl at its cluster from the advice that sctl prints.
+    /// To see the exact advice, run sctl through a shell.
+    private static func withoutCluster(_ text: String, of command: [String]) -> String {
+        let words = command.drop { !$0.hasSuffix("/sctl") }
+        guard let flag = words.firstIndex(where: { $0 == "--addr" || $0 == "--context" }), flag + 1 < words.endIndex
+        else { return text }
+        return text.replacing("sctl \(words[flag]) \(words[flag + 1]) ", with: "sctl ")
     }
 
     /// Runs a command that must exit with status 0, and returns its standard output.

@@ -44,7 +44,18 @@ package struct Requirement: Sendable, Hashable {
 
 extension Requirement {
     /// Effective user 0.
-    package static let root = Requirement("root", remedy: "run the tests as root") { geteuid() == 0 }
+    package static let root = Requirement("root", remedy: "run as root") { geteuid() == 0 }
+
+    /// The namespaces of `scripts/test/isolate.sh`. Without them, a test that uses root's privileges would change the host.
+    fileprivate static let isolation = Requirement("isolation", remedy: "as root, run scripts/test/test.py only SUITE")
+    {
+        getenv("STELLAR_TEST_ISOLATED") != nil
+    }
+
+    /// A program in `PATH`.
+    package static func program(_ name: String, from package: String? = nil) -> Requirement {
+        Requirement(name, remedy: "apt-get install \(package ?? name)") { finds([name]) }
+    }
 
     /// Permission to create network namespaces.
     package static let netns = Requirement("netns", remedy: "run as root with CAP_SYS_ADMIN, install iproute2 sqlite3")
@@ -81,11 +92,13 @@ extension Requirement {
         access("/bin/busybox", X_OK) == 0
     }
 
-    package static let strace = Requirement("strace", remedy: "apt-get install strace") { finds(["strace"]) }
+    package static let dig = program("dig", from: "dnsutils")
 
-    package static let buildah = Requirement("buildah", remedy: "apt-get install buildah") { finds(["buildah"]) }
+    package static let strace = program("strace")
 
-    package static let podman = Requirement("podman", remedy: "apt-get install podman") { finds(["podman"]) }
+    package static let buildah = program("buildah")
+
+    package static let podman = program("podman")
 
     /// The redis server of the example image.
     package static let redis = Requirement("redis", remedy: "apt-get install redis-server") { finds(["redis-server"]) }
@@ -106,10 +119,10 @@ extension Requirement {
     }
 
     /// The load generator of nghttp2.
-    package static let h2load = Requirement("h2load", remedy: "apt-get install nghttp2-client") { finds(["h2load"]) }
+    package static let h2load = program("h2load", from: "nghttp2-client")
 
     /// A terminal emulator.
-    package static let tmux = Requirement("tmux", remedy: "apt-get install tmux") { finds(["tmux"]) }
+    package static let tmux = program("tmux")
 
     /// Caddy, which is the proxy.
     package static let caddy = Requirement("caddy", remedy: "apt-get install caddy curl") { finds(["caddy", "curl"]) }
@@ -117,9 +130,9 @@ extension Requirement {
     /// Docker Compose 2 or later, as a reference for the compose loader.
     package static let compose = Requirement(
         "compose",
-        remedy: "put the programs of scripts/test/newest-programs.sh in PATH"
+        remedy: "run scripts/test/test.py only SUITE, which downloads it"
     ) {
-        await succeeds("docker-compose", ["ls", "--help"])
+        getenv("STELLAR_NEWEST") != nil && finds(["docker-compose"])
     }
 
     /// OpenSSH, with its server.
@@ -161,7 +174,7 @@ extension Requirement {
     }
 
     /// Serf, whose agent uses the gossip protocol.
-    package static let serf = Requirement("serf", remedy: "apt-get install serf") { finds(["serf"]) }
+    package static let serf = program("serf")
 
     /// Go and HashiCorp's memberlist, whose protocol our gossip implements.
     package static let memberlist = Requirement(
@@ -194,8 +207,10 @@ extension Trait where Self == ConditionTrait {
     /// Runs the test if the machine meets all requirements. Otherwise the test is skipped, or fails if `STELLAR_REQUIRE` lists
     /// the missing one.
     package static func requires(_ requirements: Requirement...) -> ConditionTrait {
+        let usesRoot = requirements.contains { [.root, .netns, .containerd, .loop].contains($0) }
+        let requirements = (usesRoot ? [.isolation] : []) + requirements
         let names = requirements.map(\.name).joined(separator: ", ")
-        return .enabled("needs \(names)") {
+        return .enabled("needs \(names)\(usesRoot ? "; \(Requirement.isolation.remedy)" : "")") {
             var met = true
             for requirement in requirements where await !requirement.isMet() {
                 guard !requirement.isEnforced else { throw RequirementNotMet(requirement: requirement) }

@@ -20,6 +20,9 @@ extension Tag {
     /// `make test FULL=1` runs it a second time, with ``NewestPrograms``.
     @Tag public static var alsoNewest: Self
 
+    /// A failure may mean lost or wrong data, so it fails the run even if the test then passes.
+    @Tag public static var checksData: Self
+
     /// `make soak` runs its long form (see ``Soak``). Each test is one job, which must take under 20 minutes.
     @Tag public static var soak: Self
 

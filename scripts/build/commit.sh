@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # commit.sh: prints the commit of this checkout, with "-dirty" if tracked files were modified. Prints nothing outside a git
-# checkout. The build reads it from STELLAR_COMMIT; set that variable yourself to build from a source archive.
+# checkout. To build from a source archive, set STELLAR_COMMIT to the commit.
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
+[ -z "${STELLAR_COMMIT:-}" ] || exec echo "$STELLAR_COMMIT"
 cd "$(dirname "$0")/../.."
 # Without this check, git would report the commit of a repository that merely contains the sources.
 [ -e .git ] || exit 0

@@ -2,7 +2,7 @@
 # dist.sh OUTPUT NATIVE [BINARIES...]: writes a complete release to the directory OUTPUT, which must be new or empty (`make dist`).
 # NATIVE has the release binaries for this machine, and each of BINARIES has those of the same version for another platform.
 #
-#   STELLAR_RELEASE_URL   where the files in OUTPUT will be published, such as https://HOST/stellar/v0.5.0
+#   STELLAR_RELEASE_URL   where the files in OUTPUT will be published, such as https://HOST/stellar/v0.6.0
 #   STELLAR_SIGNING_KEY   the private key that signs them. To create one: ssh-keygen -t ed25519 -f FILE
 #   STELLAR_CADDY_PINS    the checksums and URLs of the Caddy to include (default: Packaging/caddy.pins)
 #

@@ -11,7 +11,7 @@ fail() { echo "fetch-caddy: $*" >&2; exit 1; }
 read -r _ checksum url < <(grep "^$2 " "$1") || fail "$1 lists no Caddy for $2"
 archive=$(mktemp)
 trap 'rm -f "$archive"' EXIT
-curl -fsSL --connect-timeout 30 --retry 2 --output "$archive" --url "$url" ||
+curl -fsSL --connect-timeout 30 --retry 2 --retry-all-errors --output "$archive" --url "$url" ||
     fail "cannot download $url; check the network, or set STELLAR_CADDY_PINS to a copy of $1 with other URLs"
 [ "$(sha256sum < "$archive")" = "$checksum  -" ] || fail "$url does not match its checksum in $1, so it is incomplete or was altered"
 mkdir -p "$3"

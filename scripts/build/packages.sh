@@ -12,7 +12,7 @@ cd "$(dirname "$0")/../.."
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
 build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
-# Programs that lint and the unit tests start without checking that they are installed.
+# Programs that lint and the unit tests start.
 unit="bubblewrap curl iproute2 openssl procps python3 restic rsync shellcheck tzdata zstd"
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client pigz procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
@@ -26,9 +26,9 @@ full="$test $servers $package chromium chromium-driver golang-github-hashicorp-m
     protobuf-compiler-grpc python3-flask python3-pip python3-psycopg2 rsyslog serf systemd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
-bench="$full dnsperf iperf3 unbound wrk xfsprogs"
+bench="$full iperf3 wrk xfsprogs"
 # Packages that Debian starts as services.
-services="caddy docker-registry knot nginx postgresql prometheus redis-server rsyslog serf unbound"
+services="caddy docker-registry knot nginx postgresql prometheus redis-server rsyslog serf"
 
 fail() { echo "packages: $*" >&2; exit 1; }
 
@@ -76,10 +76,10 @@ export DEBIAN_FRONTEND=noninteractive
 # An interrupted run can leave packages unconfigured. On a new machine, another apt process may hold the lock.
 install() {
     dpkg --configure -a &&
-        apt-get update -o Acquire::Retries=2 -o Acquire::http::Timeout=20 &&
-        apt-get install -y --no-install-recommends -o DPkg::Lock::Timeout=300 -o Acquire::Retries=2 $missing
+        apt-get update -o Acquire::http::Timeout=20 &&
+        apt-get install -y --no-install-recommends -o DPkg::Lock::Timeout=300 $missing
 }
-if ! install > "$log" 2>&1; then
+if ! retry install > "$log" 2>&1; then
     if grep -qE 'Temporary failure resolving|Could not connect|Network is unreachable|[Cc]onnection (failed|timed out)' "$log"; then
         fail "cannot reach Debian's servers to install:$missing; check the network of this machine"
     fi

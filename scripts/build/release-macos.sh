@@ -5,10 +5,6 @@ source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 brew install --quiet openssl@3 libnghttp2 libyaml pkgconf
-STELLAR_COMMIT=$(scripts/build/commit.sh)
-export STELLAR_COMMIT
-# Warnings are errors only with the compiler and the SDK that the project is developed with.
-unset STELLAR_STRICT
 
 # Link the C libraries statically, by describing a directory that has only their archives.
 static=$PWD/.build-release-static
@@ -25,7 +21,8 @@ describe() { # describe PACKAGE FORMULA LIBRARY...
 describe openssl openssl@3 ssl crypto
 describe libnghttp2 libnghttp2 nghttp2
 describe yaml-0.1 libyaml yaml
-swift build -c release "${no_tail_calls[@]}" --pkg-config-path "$static" --scratch-path .build-release --product sctl
+commit=$(commit_object "$static")
+swift build -c release "${no_tail_calls[@]}" -Xlinker "$commit" --pkg-config-path "$static" --scratch-path .build-release --product sctl
 cp .build-release/release/sctl bin/sctl
 strip bin/sctl
 codesign --force --sign - bin/sctl

@@ -11,7 +11,6 @@ help_if_requested "$@"
 cd "$(dirname "$0")/../.."
 scripts/build/packages.sh build
 scripts/build/swift-version.sh
-export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/build/commit.sh)}
 # Link libstdc++, which the Swift runtime needs, statically too. Loading it dynamically would take a sixth of sctl's startup
 # time. To force this, the linker first searches a directory that contains only the static library.
 static=$PWD/.build-release-static
@@ -21,10 +20,11 @@ libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)
 ln -sf "$libstdcxx" "$static/libstdc++.a"
 # Many laptops have no libyaml, and install.sh cannot add it without root.
 printf 'Name: yaml\nDescription: static\nVersion: 0.2\nLibs: -l:libyaml.a\nCflags:\n' > "$static/yaml-0.1.pc"
+commit=$(commit_object "$static")
 # Export no symbols and merge identical functions, which makes the binaries smaller and faster to start. Packed relocations
 # (RELR) would need glibc 2.36, which Ubuntu 22.04 does not have.
 link=(
-    -Xswiftc -use-ld=lld -Xlinker --icf=safe
+    -Xswiftc -use-ld=lld -Xlinker --icf=safe -Xlinker "$commit"
     -Xlinker "--version-script=$PWD/scripts/build/exported-symbols.map"
     --pkg-config-path "$static" -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
@@ -34,7 +34,7 @@ link=(
 
 # -Osize also compiles faster than -O.
 build() {
-    STELLAR_RELEASE=1 swift_build -c release -Xswiftc -Osize "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release "$@"
+    STELLAR_RELEASE=1 swift_build .build-release -c release -Xswiftc -Osize "${no_tail_calls[@]}" "${link[@]}" "$@"
 }
 
 strip_copy() { strip -o ".build-release/$1" ".build-release/release/$1"; }

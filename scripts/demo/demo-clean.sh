@@ -128,6 +128,6 @@ fi
 unmount_below "$demo"
 find /sys/fs/cgroup -depth -type d \( -name "$namespace" -o -path "*/$namespace/*" \) -exec rmdir {} + 2> /dev/null
 rm -rf "$run" "$demo"
-find /run -maxdepth 1 -name 'stellar-api.*' -lname "$run/*" -delete
+find /run -maxdepth 1 -name 'stellar-api.*' \( -lname "$run/*" -o -lname "$demo/*" \) -delete
 [ ! -d "$run" ] && [ ! -d "$demo" ] || fail "$run or $demo could not be removed"
 echo "demo-clean: removed the demo (packages and the build stay)"

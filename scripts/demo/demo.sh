@@ -212,7 +212,7 @@ cat <<TEXT
 == Done
 
 The apps keep running. Try:
-  $bin/sctl cluster containers
+  $bin/sctl ps
   $bin/sctl apps restart example
   kill -9 $(running stellar)     # kill the daemon: the apps keep running; make demo starts the daemon again
   $bin/sctl apps delete example

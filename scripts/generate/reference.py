@@ -182,79 +182,6 @@ def configuration(binaries):
 # API.md
 
 
-def parse_proto(path):
-    """Returns the package of a .proto file, its opening comment, and its services, messages and enums."""
-    source = path.read_text(encoding="utf-8")
-    package = re.search(r"^package (.*);", source, re.MULTILINE)[1]
-    definitions, stack, comment, summary = [], [], "", ""
-    for line in map(str.strip, source.splitlines()):
-        if line.startswith("//"):
-            comment = f"{comment} {line[2:].strip()}".strip()
-            continue
-        if line.startswith("syntax"):
-            summary = comment
-        elif match := re.fullmatch(r"(service|message|enum) (\w+) \{(\})?", line):
-            name = f"{stack[-1]['name'] if stack else package}.{match[2]}"
-            definitions.append({"kind": match[1], "name": name, "comment": comment, "members": []})
-            stack += [] if match[3] else definitions[-1:]
-        elif match := re.fullmatch(r"oneof (\w+) \{", line):
-            stack.append({**stack[-1], "oneof": match[1]})
-        elif line == "}":
-            stack.pop()
-        elif match := re.fullmatch(r"rpc (\w+)\((.*)\) returns \((.*)\);|(?:(.*) )?(\w+) = (\d+);", line) if stack else None:
-            note = f"Part of oneof `{stack[-1]['oneof']}`. " if "oneof" in stack[-1] else ""
-            stack[-1]["members"].append((*filter(None, match.groups()), (note + comment).strip()))
-        else:
-            require(re.match(r"$|(package|import|option|reserved) ", line), f"{path.name}: cannot read: {line}")
-        comment = ""
-    return package, summary, definitions
-
-
-def grpc_api():
-    roles = {}
-    access = read("Sources/Internal/StellarAPI/Access/MethodAccess.swift")
-    for role, body in re.findall(r"static let (open|view|deploy|admin)\b(.*?)(?=static let|\Z)", access, re.DOTALL):
-        roles.update((method.lower(), "none" if role == "open" else role) for method in re.findall(r"Methods\.(\w+\.\w+)", body))
-    require(set(roles.values()) == {"none", "view", "deploy", "admin"}, "cannot read the roles in MethodAccess.swift")
-
-    files = [parse_proto(path) for path in sorted((ROOT / "Protos/stellar").rglob("*.proto"))]
-    files.sort(key=lambda file: file[0].startswith("io."))
-    # stellar.services.job.v1.Run is shown as job.Run.
-    headings = {d["name"]: re.sub(r".*\.(\w+)\.v1\.", r"\1.", d["name"]) for file in files for d in file[2]}
-
-    def linked(text, scope):
-        def resolve(match):
-            name, parts = match[0].lstrip("."), scope.split(".")
-            candidates = (".".join([*parts[:count], name]) for count in range(len(parts), -1, -1))
-            found = next((headings[candidate] for candidate in candidates if candidate in headings), None)
-            return link(name.split(".")[-1], found) if found else name.removeprefix("google.protobuf.")
-
-        return re.sub(r"[\w.]+", resolve, text).replace("<", "\\<")
-
-    services, messages = {False: [], True: []}, []
-    for package, summary, definitions in files:
-        is_peer = package == "io.stellar.peer.v1"
-        for definition in definitions:
-            name, members = definition["name"], definition["members"]
-            heading = f"### {headings[name]}"
-            if definition["kind"] == "service":
-                service = "Peer" * is_peer + name.split(".")[-1]
-                rows = [
-                    [f"`{method}`", linked(request, name), linked(response, name), roles.get(f"{service}.{method}".lower(), "node"), text]
-                    for method, request, response, text in members
-                ]
-                methods = table(["Method", "Request", "Response", "Role", "Description"], rows)
-                services[is_peer].append(blocks(f"{heading} service", f"`{name}`", summary, definition["comment"], methods))
-            elif definition["kind"] == "enum":
-                rows = [[f"`{value}`", number, text] for value, number, text in members]
-                messages.append(blocks(heading, definition["comment"], table(["Value", "Number", "Description"], rows)))
-            else:
-                rows = [[f"`{field}`", number, linked(kind, name), text] for kind, field, number, text in members]
-                fields = table(["Field", "Number", "Type", "Description"], rows) if rows else "No fields."
-                messages.append(blocks(heading, definition["comment"], fields))
-    return {"services": blocks(*services[False]), "peer_services": blocks(*services[True]), "messages": blocks(*messages)}
-
-
 def http_routes():
     source = read("Sources/Internal/StellarGateway/Route+Table.swift")
 
@@ -280,7 +207,7 @@ def http_routes():
 
 
 def api(_):
-    return {**grpc_api(), "routes": http_routes()}
+    return {"routes": http_routes()}
 
 
 # Metrics.md

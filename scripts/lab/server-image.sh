@@ -10,9 +10,14 @@ help_if_requested "$@"
 
 if [ "$1" != --hook ]; then
     mirror=$(debian_mirror) || { echo "server-image: apt's sources have no Debian mirror" >&2; exit 1; }
-    SERVER_IMAGE=$(realpath "$0") quietly unshare --mount mmdebstrap --mode=root --variant=apt --dpkgopt=force-unsafe-io \
-        --include=dbus,iproute2,login,mount,openssh-server,passwd,procps,sudo,systemd-sysv \
-        --customize-hook='"$SERVER_IMAGE" --hook "$1"' "${@:3}" "$1" "$2" "$mirror"
+    [ ! -e "$2" ] || { echo "server-image: $2 already exists" >&2; exit 1; }
+    bootstrap() {
+        rm -rf --one-file-system "$2"
+        SERVER_IMAGE=$(realpath "$0") unshare --mount mmdebstrap --mode=root --variant=apt --dpkgopt=force-unsafe-io \
+            --include=dbus,iproute2,login,mount,openssh-server,passwd,procps,sudo,systemd-sysv \
+            --customize-hook='"$SERVER_IMAGE" --hook "$1"' "${@:3}" "$1" "$2" "$mirror"
+    }
+    quietly retry bootstrap "$@"
     exit
 fi
 

@@ -31,7 +31,7 @@ grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describ
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Net,Runtime} \
-    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Proxy,State,System,Volumes} |
+    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Planning,Proxy,State,System,Volumes} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
@@ -47,9 +47,31 @@ wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines
 grep -nE '["/]\.(staging|trash)["/]' "${sources[@]}" | grep -v '^Sources/Internal/StellarVolumes/' |
     breach 'only StellarVolumes knows the layout of the volumes directory; use VolumeFolders'
 
+# Help texts are usage lines, multi-line strings, sctl's 'quoted' commands, and the descriptions of fields, settings and metrics.
+commands='deploy|up|down|ls|scale|restart|stop|start|history|rollback|rm|convert|config|jobs|secrets|apps|applications|ps|logs'
+commands+='|why|events|top|exec|run|cp|forward|dashboard|alerts|metrics|volumes|backups|images|registry|proxy|ports|nameserver'
+commands+='|network|cluster|node|login|logout|context|-[-a-z]+'
+printf '%s\n' "${sources[@]}" | grep '^Sources/' |
+    grep -vE '/(AppSchema.*|ServiceField.*|ComposeKey|DaemonSettings|Metric|NameCompletion)\.swift' |
+    COMMANDS=$commands xargs perl -ne '$long = !$long if /"""/; $quote = $ARGV =~ /StellarCLI/ ? "\x27" : "";
+        print "$ARGV:$.:$_" if !$long && !m{^ *//|// why:|usage: "|\[options\]|\[--yes\]} && /".*(?<![a-z$quote])sctl ($ENV{COMMANDS})\b/;
+        close ARGV if eof' | breach 'interpolate a Remedy, so that sctl can add --context and the other options'
+printf '%s\n' "${sources[@]}" | grep '^Sources/' | xargs perl -ne 'print "$ARGV:$.:$_" if "$last$_" !~ m{// why:} &&
+    /\.message\.(contains|hasPrefix|hasSuffix|starts|firstRange|firstMatch|range)\b/; $last = $_; close ARGV if eof' |
+    breach 'do not branch on the wording of a message; add a code or a field, or name the program that wrote it ("// why: …")'
+
 # StellarCore is for embedders and does no I/O.
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
+
+# StellarPlanning is pure. It needs FoundationEssentials only for JSON, and two plain values of the store.
+planning=Sources/Internal/StellarPlanning
+imports '[A-Z_][A-Za-z0-9_]*' -r $planning --include='*.swift' |
+    grep -vE 'import (StellarCore|struct StellarStore\.StoreStamp|enum StellarStore\.StoreLimits)$' |
+    grep -vE '/StoredValue\.swift:[0-9]+:import FoundationEssentials$' |
+    breach 'StellarPlanning imports only StellarCore, StoreStamp and StoreLimits; put this code in StellarState or above'
+grep -rnP '^(?:(?!//).)*\b(async|await)\b' $planning --include='*.swift' |
+    breach 'StellarPlanning has no async code; pass in the values that a decision needs'
 
 imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose} Sources/Internal/Stellar{API,CLI,Limits,RPC,RPCProtobuf,Transfer} \
     --include='*.swift' --exclude-dir=Generated | breach 'sctl also builds on macOS; import StellarPlatform'

@@ -3,8 +3,6 @@
 # Tests/Applications/images. app-image.sh and WordPressTests build images from them. The default names are wordpress and mariadb.
 #
 # Nothing is installed, and downloads are cached in .build/apps. MongoDB and PostgreSQL 17 need micromamba.
-#
-#     STELLAR_WORDPRESS=DIRECTORY swift test --filter WordPressTests
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
@@ -31,7 +29,7 @@ with_libraries() {
 unpack() {
     local root=$target/$1 file
     shift
-    quietly apt-get download "$@" || fail "cannot download the packages; check the network, and run apt-get update"
+    quietly retry apt-get download "$@" || fail "cannot download the packages; check the network, and run apt-get update"
     mkdir -p "$root"
     # Run in an empty directory, because --print-uris omits files that are already downloaded.
     for file in $(cd "$root" && apt-get download --print-uris "$@" | cut -d ' ' -f 2); do
@@ -43,7 +41,7 @@ unpack() {
 # Later versions of the package have no shell.
 unpack_mongo() {
     local file
-    [ -x mongo/bin/mongo ] || quietly micromamba create -y -p "$PWD/mongo" -c conda-forge 'mongodb<6' ||
+    [ -x mongo/bin/mongo ] || quietly retry micromamba create -y -p "$PWD/mongo" -c conda-forge 'mongodb<6' ||
         fail "cannot get MongoDB from conda-forge; check that micromamba is installed"
     unpack mongo libc6
     install -D -t "$target/mongo/usr/bin" mongo/bin/mongo{,d}
@@ -61,7 +59,7 @@ unpack_postgres() {
 # Debian 12 has only version 15. These binaries work only at the path where they were installed.
 unpack_postgres_17() {
     local root=$target/postgres-17 prefix=$PWD/postgres-17
-    [ -x "$prefix/bin/postgres" ] || quietly micromamba create -y -p "$prefix" -c conda-forge postgresql=17 ||
+    [ -x "$prefix/bin/postgres" ] || quietly retry micromamba create -y -p "$prefix" -c conda-forge postgresql=17 ||
         fail "cannot get PostgreSQL from conda-forge; check that micromamba is installed"
     unpack postgres-17 libc6 libc-bin
     mkdir -p "$root$prefix"

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 [ ! -s .build/axe.js ] || exit 0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-quietly python3 -m pip download --no-deps --only-binary :all: --dest "$work" axe-playwright-python==0.1.8
+quietly retry python3 -m pip download --no-deps --only-binary :all: --dest "$work" axe-playwright-python==0.1.8
 python3 -m zipfile --extract "$work"/*.whl "$work"
 mkdir -p .build
 cp "$work/axe_playwright_python/axe.min.js" .build/axe.js

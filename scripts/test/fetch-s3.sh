@@ -9,5 +9,8 @@ cd "$(dirname "$0")/../.."
 
 if [ -x .build/s3/bin/rclone ] && [ -x .build/s3/bin/restic ]; then exit 0; fi
 command -v micromamba > /dev/null || { echo "fetch-s3: micromamba is not installed" >&2; exit 1; }
-rm -rf .build/s3
-quietly micromamba create --yes --prefix "$PWD/.build/s3" --override-channels --channel conda-forge 'rclone>=1.68' 'restic>=0.17'
+create() {
+    rm -rf .build/s3
+    micromamba create --yes --prefix "$PWD/.build/s3" --override-channels --channel conda-forge 'rclone>=1.68' 'restic>=0.17'
+}
+quietly retry create

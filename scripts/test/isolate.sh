@@ -15,4 +15,6 @@ settings=$(cat "$resolver" 2> /dev/null || true)
 mount -t tmpfs -o mode=755 tmpfs /run
 # With systemd-resolved, /etc/resolv.conf is a link into /run.
 case $resolver in /run/*) mkdir -p "${resolver%/*}" && echo "$settings" > "$resolver" ;; esac
+# Tests that need root run only with this variable (Requirement.isolation).
+export STELLAR_TEST_ISOLATED=1
 exec "$@"

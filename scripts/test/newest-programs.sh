@@ -4,7 +4,7 @@
 # Nothing is installed, and the machine's apt configuration stays as it is. The packages come from the Debian mirror that apt
 # already uses, and are cached in .build/newest. To run tests with them:
 #
-#     STELLAR_NEWEST=DIRECTORY PATH=DIRECTORY/usr/bin:$PATH swift test --filter ProxyTests
+#     STELLAR_NEWEST=DIRECTORY PATH=DIRECTORY/usr/bin:$PATH scripts/test/test.py only ProxyTests
 #
 # If STELLAR_CADDY_PINS names a file such as Packaging/caddy.pins, that Caddy replaces Debian's.
 set -euo pipefail
@@ -34,7 +34,6 @@ Dir::State::Lists "$cache/lists";
 Dir::State::Status "$cache/status";
 Dir::Cache "$cache";
 Acquire::Languages "none";
-Acquire::Retries "2";
 Acquire::http::Timeout "20";
 #clear APT::Update::Post-Invoke;
 #clear APT::Update::Post-Invoke-Success;
@@ -42,12 +41,12 @@ Acquire::http::Timeout "20";
 END
 apt=(apt-get -c "$cache/apt.conf")
 
-quietly "${apt[@]}" update --error-on=any || fail "cannot read Debian's testing suite from $mirror; check the network"
+quietly retry "${apt[@]}" update --error-on=any || fail "cannot read Debian's testing suite from $mirror; check the network"
 # Run in an empty directory, because --print-uris omits files that are already downloaded.
 files=$(cd "$cache/empty" && "${apt[@]}" download --print-uris "${packages[@]}" | cut -d ' ' -f 2) ||
     fail "Debian's testing suite does not have all of: ${packages[*]}"
 cd "$cache/packages"
-quietly "${apt[@]}" download "${packages[@]}" || fail "cannot download ${packages[*]} from $mirror; check the network"
+quietly retry "${apt[@]}" download "${packages[@]}" || fail "cannot download ${packages[*]} from $mirror; check the network"
 for file in *.deb; do
     if grep -qxF "$file" <<< "$files"; then dpkg-deb --extract "$file" "$target"; else rm "$file"; fi
 done

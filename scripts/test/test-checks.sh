@@ -51,6 +51,8 @@ rule 'prints no values' Tests '#expect(try await node.run("ps").status == 0)'
 rule 'use invariant' Sources/StellarNet 'assert(count > 0)'
 rule 'over 700 lines' Sources/StellarNet "$(lines 701)"
 rule 'StellarCore imports nothing' Sources/StellarCore 'import Dispatch'
+rule 'StellarPlanning imports only' Sources/Internal/StellarPlanning 'import StellarStore'
+rule 'StellarPlanning has no async' Sources/Internal/StellarPlanning 'func load() async {}'
 rule 'special-case the local node' $daemon/Apps 'let isLocal = node.isSelf'
 rule 'long has 71 lines' Sources/StellarNet "func long() {"$'\n'"$(lines 69)"$'\n}'
 echo 'let  value=1' > Sources/Planted.swift
@@ -99,7 +101,7 @@ plan() {
     PYTHONPATH=scripts/test python3 -c "from test_runner import *; runner = Runner(Path('$work/logs')); $1; runner.finish()" "${@:2}"
 }
 # runner COMMAND...: runs the command as a job with a time limit of $limit minutes.
-runner() { plan "runner.allows_flaky = ${allows_flaky:-True}; runner.stage_with_reruns('stage', [Job('job', sys.argv[1:], ${limit:-10})])" "$@"; }
+runner() { plan "runner.stage_with_reruns('stage', [Job('job', sys.argv[1:], ${limit:-10})])" "$@"; }
 cat > "$work/Planted.swift" << 'END'
 import Testing
 @Test func passes() {}
@@ -117,9 +119,16 @@ detects 'no test ran' runner true
 detects 'exited with status 1' runner false
 detects '0 passed, 1 failed' runner echo 'FAIL  but exits with 0'
 limit=0.01 detects 'timed out' runner sleep 600
-fails_once=(sh -c 'if mkdir "$0"; then echo first output; exit 1; fi; echo "ok    second"')
-check "a flaky job passes with its first output" has $'FLAKY  job: exited with status 1\n    first output' runner "${fails_once[@]}" "$work/a"
-allows_flaky=False detects 'job: FLAKY' runner "${fails_once[@]}" "$work/b"
+# flaky COUNT OUTPUT [FIELDS]: runs jobs that print OUTPUT and fail, and that pass the second time.
+flaky() {
+    plan "runner.stage_with_reruns('stage', [Job(f'job{n}', [*sys.argv[1:], f'$(mktemp -d -p "$work")/{n}'], ${3:-}) for n in range($1)])" \
+        sh -c 'if mkdir "$1"; then echo "$0"; exit 1; fi; echo "ok    second"' "$2"
+}
+check "two flaky jobs pass with their first output" has $'FLAKY  job1: exited with status 1\n    first output' flaky 2 'first output'
+detects '3 suites are FLAKY' flaky 3 'first output'
+detects '3 suites are FLAKY' flaky 1 $'FAIL  Target.A/a\nFAIL  Target.B/b\nFAIL  Target.C/c'
+detects 'a process crashed' flaky 1 'Store.swift:1: Fatal error: an invariant does not hold'
+detects 'it checks data' flaky 1 'a row is missing' checks_data=True
 detects '1 passed, 1 failed' plan 'runner.stage("a", [Job("a", ["false"])]); runner.stage("b", [Job("b", ["echo", "ok    b"])])'
 detects 'another test run' flock .build scripts/test/test.py only NoSuchSuite
 
@@ -135,5 +144,44 @@ detects '2 passed, 1 failed' soak one
 detects '0 of 3 jobs' soak two
 check "the soak repeats only an interrupted job, or all for a new build" grep -x abccabc "$work/ran"
 check "a suite cannot see other processes" refused 'No such process' scripts/test/isolate.sh sh -c "kill -0 $$"
-check "a suite's mounts do not reach the host" sh -c "scripts/test/isolate.sh mount -t tmpfs none $work/a && rmdir $work/a"
+check "a suite's mounts do not reach the host" sh -c "mkdir $work/a && scripts/test/isolate.sh mount -t tmpfs none $work/a && rmdir $work/a"
+check "root's tests do not run outside their namespaces" has 'skipped: "needs isolation' env -u STELLAR_REQUIRE \
+    "$STELLAR_BUILD/stellarPackageTests.xctest" --testing-library swift-testing --filter IntegrationTests.StoreFaultTests
+
+# Downloads
+
+download() (
+    # shellcheck disable=SC2317 # retry calls it.
+    sleep() { :; }
+    retry sh -c 'echo >> "$0"; [ "$(wc -l < "$0")" = "$1" ]' "$(mktemp -p "$work")" "$1"
+)
+check "a download that fails twice succeeds" download 3
+detects 'the download failed' download 4
+
+# CI's cache. This `make` reports what it finds, and leaves a build behind.
+
+program make '[ "$2" != --directory ] || cd "$3"
+    echo "in $PWD: $(cat .build/product 2> /dev/null || echo no build), $(cat source) $(find source -newer .build/product 2> /dev/null)"
+    ls stray bin 2> /dev/null; mkdir -p .build/test-logs bin; touch stray .build/test-logs/log; echo build > .build/product; ! grep -q broken source'
+program swift 'echo Swift version 6.3'
+cache=$work/cache/stellar
+ci() { PATH=$work/bin:$PATH STELLAR_CI_CACHE=$work/cache .ci/run; }
+prints() { diff <(echo "$1") <("${@:2}" | grep -v '^ci: '); }
+echo one > source
+check "CI starts without a build" prints "in $cache: no build, one " ci
+touch source
+check "CI keeps its build, and nothing else" prints "in $cache: build, one " ci
+echo two > source
+touch -d 2001-01-01 source
+check "a changed file is newer than the build, whatever its date" prints "in $cache: build, two source" ci
+echo broken > source
+check "CI fails if the tests do, and keeps their logs" sh -c "$(declare -f ci); work=$work; ! ci && rm .build/test-logs/log"
+echo two > source
+echo damaged > "$cache/.build/product"
+check "CI drops a damaged build" has 'no build' ci
+program swift 'echo Swift version 6.4'
+check "CI drops the build of another toolchain" has 'no build' ci
+echo '# A flag' >> scripts/build/release.sh
+check "CI drops a build with other flags" has 'no build' ci
+check "CI leaves a cache that is in use alone" has "in $PWD: no build" flock "$work/cache" bash -c "$(declare -f ci); work=$work; ci"
 [ $failures = 0 ]

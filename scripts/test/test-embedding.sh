@@ -6,7 +6,7 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-failed=0
+failures=0
 
 # Extract the snippets, which are the lines between "// snippet: NAME" and "// snippet: end". Remove the opening marker's
 # indentation from each line, and end each snippet with a line that contains a form feed.
@@ -26,14 +26,13 @@ for document in Sources/*/*.docc/*.md README.md; do
         else
             echo "FAIL  Swift block $number of $document is not a snippet of Examples/Embedding:"
             sed 's/^/    /' <<< "$block"
-            failed=1
+            failures=1
         fi
     done <<< "$blocks"
 done
-[ $failed = 0 ] || exit 1
+[ $failures = 0 ] || exit 1
 
-# SwiftPM has stricter rules for a dependency on a tag than for one on a path. The package also gets a target with a
-# common name, which must not conflict with one of Stellar's.
+# SwiftPM has stricter rules for a dependency on a tag than for one on a path.
 work=$PWD/.build-examples/tagged
 rm -rf "$work"
 mkdir -p "$work/stellar" "$work/user/Sources/CSQLite"
@@ -41,16 +40,38 @@ cp -r Package.swift Sources Tests Tools "$work/stellar"
 (
     cd "$work/stellar"
     export GIT_CONFIG_GLOBAL=/dev/null
-    git init -q -b main && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release && git tag 0.5.0
+    git init -q -b main && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release && git tag 0.6.0
 )
 cp -r Examples/Embedding/Sources "$work/user"
+dependency="url: \"file://$work/stellar\", .upToNextMinor(from: \"0.6.0\")"
+# The tag names another commit in each run, so SwiftPM must not remember it.
+user=(--package-path "$work/user" --security-path "$work/security")
+downloads() { find "$work/user/.build/checkouts" -mindepth 1 -maxdepth 1 -printf '%f\n' | sort | xargs; }
+build() { swift build "${user[@]}" -debug-info-format none --disable-index-store -Xswiftc -warnings-as-errors "$@"; }
+
+# A user of StellarCore. Its target with a common name must not conflict with one of Stellar's.
 echo 'module CSQLite {}' > "$work/user/Sources/CSQLite/module.modulemap"
-sed -e "s|name: \"stellar\", path: \"../..\"|url: \"file://$work/stellar\", .upToNextMinor(from: \"0.5.0\")|" \
-    -e 's|^    targets: \[|&.systemLibrary(name: "CSQLite"),|' Examples/Embedding/Package.swift > "$work/user/Package.swift"
-for program in Embedding AppInCode; do
-    # The tag names another commit in each run, so SwiftPM must not remember it.
-    quietly scripts/build/debug.sh --package-path "$work/user" --security-path "$work/security" --product $program
-done
+cat > "$work/user/Package.swift" << END
+// swift-tools-version: 6.2
+import PackageDescription
+let package = Package(
+    name: "user",
+    dependencies: [.package($dependency, traits: [])],
+    targets: [.systemLibrary(name: "CSQLite")]
+        + [("Embedding", "StellarCore"), ("AppInCode", "StellarCore"), ("LoadCompose", "StellarCompose")].map {
+            .executableTarget(name: \$0, dependencies: [.product(name: \$1, package: "stellar")])
+        }
+)
+END
+for program in Embedding AppInCode; do quietly build --product $program; done
+check "a user of StellarCore downloads no other package" test "$(downloads)" = stellar
+check "another library names the trait that it needs" refused 'Add traits: ["Libraries"]' build --product LoadCompose
+
+# A user of the other libraries.
+sed "s|name: \"stellar\", path: \"../..\"|$dependency|" Examples/Embedding/Package.swift > "$work/user/Package.swift"
+quietly retry swift package "${user[@]}" resolve
+check "the libraries bring no package that only the programs need" test "$(downloads)" = "stellar swift-async-algorithms swift-atomics \
+swift-collections swift-log swift-nio swift-protobuf swift-service-lifecycle swift-subprocess swift-system"
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.
@@ -64,7 +85,7 @@ expect() {
     else
         echo "FAIL  $name: status $got, expected $status"
         diff <(echo "$expected") <(echo "$output") | sed 's/^/    /' || true
-        failed=1
+        failures=1
     fi
 }
 
@@ -119,4 +140,4 @@ expect "an app in code" 0 '{
 ctr-01 runs 2 replicas
 restart 1.2 seconds after the start' AppInCode
 
-exit $failed
+[ $failures = 0 ]

@@ -39,7 +39,7 @@ sed -E 's/ [0-9a-f]{8}/ 00000000/' $pins > "$work/wrong.pins"
 check "refuses a Caddy with another checksum" \
     refused 'does not match its checksum' env STELLAR_CADDY_PINS="$work/wrong.pins" scripts/build/package.sh "$bin" "$work/wrong"
 check "creates the admin group" inside 'getent group stellar'
-commit=${STELLAR_COMMIT:-$(scripts/build/commit.sh)}
+commit=$(scripts/build/commit.sh)
 [ -z "$commit" ] || check "reports its commit" has "($commit)" inside 'stellar --version'
 check "has a valid unit and configuration" \
     inside 'systemd-analyze verify stellar.service; stellar health | grep "the daemon is not running"'

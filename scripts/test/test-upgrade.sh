@@ -11,7 +11,7 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-previous=$(scripts/test/previous-release.sh)
+previous=$(scripts/test/previous-release.sh "${1:-bin}")
 logged_servers='1 2 3'
 source scripts/test/journey-lib.sh
 use_lab upgrade "${1:-bin}"
@@ -98,7 +98,7 @@ deploy_from_ci() {
 
 prepares_the_machines() {
     push debian:12-slim postgres:17
-    quietly laptop apt-get install -y --no-install-recommends buildah libsqlite3-0
+    install_sctl buildah
     enable_ufw 2
     # sctl installs the Caddy that is next to the daemon, as in a release.
     "$checkout/scripts/test/pin-caddy.sh" "$work/caddy"
@@ -120,7 +120,8 @@ installs_the_old_version() {
 runs_the_shop() {
     old_sctl volumes create shop.data --node server2
     old_sctl volumes create shop.uploads --node server3
-    ci "$work/old/sctl" deploy
+    # Only an admin can publish the app's port.
+    old_sctl deploy
     for number in 1 2; do for kind in orders uploads; do eventually write $number $kind; done; done
     under_traffic none sleep 5
     has_data 1
@@ -137,24 +138,8 @@ backs_up_with_the_old_version() {
     on 4 'cp -a /root/backups /root/old-backups'
 }
 
-installations() {
-    for number in 1 2 3; do
-        on $number 'cksum /usr/local/bin/* /etc/stellar.json /var/lib/dpkg/status && systemctl show -P MainPID stellar'
-    done
-}
-
-announces_changed_defaults_first() {
-    install_sctl
-    installations > "$work/installations"
-    if sctl cluster upgrade > "$work/notice" 2>&1; then echo "the upgrade did not ask" && return 1; fi
-    for change in stellar-caddy TrustedInterfaces --apps backup.replaces NET_RAW --pull 'mode: ingress' 'add --yes'; do
-        has "$change" cat "$work/notice"
-    done
-    installations | diff "$work/installations" -
-}
-
 upgrades_one_node() {
-    under_traffic 2 sctl cluster upgrade --yes server2
+    under_traffic 2 sctl cluster upgrade server2
     runs "$bin/stellar" 2
     runs "$previous/stellar" 1 3
     is_undisturbed
@@ -169,7 +154,7 @@ takes_that_node_back() {
 }
 
 upgrades_every_node() {
-    under_traffic '1 2' sctl cluster upgrade --yes
+    under_traffic '1 2' sctl cluster upgrade
     runs "$bin/stellar" 1 2 3
     for number in 1 2; do on $number 'pgrep -x stellar-caddy && ! pgrep -x caddy'; done
     has 'Nothing to upgrade' sctl cluster upgrade
@@ -207,7 +192,7 @@ restores_the_cluster_from_the_old_backup() {
 
 journey() {
     steps prepares_the_machines installs_the_old_version runs_the_shop backs_up_with_the_old_version \
-        announces_changed_defaults_first upgrades_one_node deploys_while_versions_are_mixed takes_that_node_back upgrades_every_node \
+        upgrades_one_node deploys_while_versions_are_mixed takes_that_node_back upgrades_every_node \
         backs_up_with_the_new_version deploys_with_the_new_sctl restores_the_app_from_the_old_backup never_crashed
     logged_servers=4 steps restores_the_cluster_from_the_old_backup never_crashed
 }

@@ -3,7 +3,6 @@
 
   quick         lint, unit tests, short simulations and the main end-to-end tests, on the debug build (`make test`)
   full          every test, on the release build (`make test FULL=1`)
-  unit          the unit tests of `quick` (`make test-unit`)
   only REGEX    the tests whose names, TARGET.SUITE/FUNCTION, match. It builds only their targets. Set FULL=1 to use
                 the release build, and REPEAT=N to run each suite N times.
   soak [REGEX]  the soak jobs, or the matching ones, that have no result for this build yet (`make soak`)
@@ -11,10 +10,11 @@
 
 A suite's tags decide which plans run it (Tools/StellarTestKit/Tiers.swift).
 
-With `unit` and `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
+With `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
 
-`quick`, `unit` and `full` run a failed suite once more, alone. If it then passes, it is listed as FLAKY, which only
-`full` counts as a failure. The output of failed suites and their daemons' logs are saved in .build/test-logs.
+`quick` and `full` run a failed suite once more, alone. If it then passes, it is listed as FLAKY. More than two flaky
+suites fail the run, and so does a crash or a failed check of data. The output of failed suites and their daemons' logs
+are saved in .build/test-logs.
 
 `full` needs the newest Caddy, containerd and CNI plugins, and an S3 server. If those cannot be downloaded, it skips
 their tests, or fails with STELLAR_REQUIRE_NEWEST=1.
@@ -42,6 +42,8 @@ BATCH_SIZE = 8
 SLOW_TARGETS = {INTEGRATION: 1, SIMULATIONS: 1, "GossipPeerTests": 1, "StellarRuntimeTests": 4, "StellarNetTests": 4,
                 "StellarHostTests": 4, "StellarVolumesTests": 4}
 SLOW_TAGS = {"full", "soak", "soakInParts", "needsAxe", "needsWordPress"}
+# Every test of these targets checks data or invariants, like those with the tag `checksData`.
+DATA_TARGETS = (SIMULATIONS, "StellarBackupTests", "StellarStoreTests", "StellarVolumesTests")
 # CI stops a run after 90 minutes, so end it in time to report.
 FULL_MINUTES = 88
 # The number of jobs for a test with the tag `soakInParts`.
@@ -98,7 +100,8 @@ class Build:
             self.products = ".build-release/release"
             os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
         else:
-            build = script("scripts/build/debug.sh --build-tests", "--scratch-path", directory, *flags, minutes=FULL_MINUTES)
+            build = script("scripts/build/debug.sh --build-tests", *flags, minutes=FULL_MINUTES)
+            build.environment["BUILD_DIRECTORY"] = directory
             self.products = f"{directory}/debug"
         build.on_failure = "stop"
         build.environment["STELLAR_TARGETS"] = " ".join(targets)
@@ -131,7 +134,8 @@ class Build:
         if can_isolate():
             command = ["scripts/test/isolate.sh"] + command
         tags = set().union(*(self.tags[test] for test in tests))
-        return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags)
+        checks_data = name.startswith(DATA_TARGETS) or "checksData" in tags
+        return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags, checks_data=checks_data)
 
     def suites(self, is_wanted, label="", **environment):
         """One job for each suite or batch of suites, with those of its tests for which `is_wanted(name, tags)` is true."""
@@ -149,6 +153,13 @@ class Build:
                 name = batch[0] + (f" and {len(batch) - 1} more" if batch[1:] else "") + label
                 jobs.append(self.job(name, [test for suite in batch for test in suites[suite]], **environment))
         return jobs
+
+    def swift_test(self):
+        """Plain `swift test` on the release build. It cannot tell that it is in the runner's namespaces."""
+        command = ["scripts/test/isolate.sh", "env", "-u", "STELLAR_TEST_ISOLATED", "-u", "STELLAR_REQUIRE"]
+        command += ["STELLAR_RELEASE=1", "swift", "test", "--skip-build", "-c", "release"]
+        command += ["--scratch-path", ".build-release", "--event-stream-version", "0", "--event-stream-output-path", EVENTS]
+        return Job("swift test", command, minutes=40, environment={"NO_COLOR": "1"}, counts_tests=False)
 
     def checks(self):
         binaries = [f"{self.products}/{name}" for name in ("stellar", "sctl", "stellar-log")]
@@ -213,13 +224,8 @@ def quick(runner):
     runner.stage_with_reruns("tests", build.suites(is_quick) + build.checks())
 
 
-def unit(runner):
-    runner.stage_with_reruns("tests", Build(runner, all_targets(without=[INTEGRATION, SIMULATIONS])).suites(is_quick))
-
-
 def full(runner):
     runner.deadline = runner.start + FULL_MINUTES * 60
-    runner.allows_flaky = False
     install("full")
     downloads = Downloads()
     newest = downloads.by_tag["needsNewest"]
@@ -227,7 +233,9 @@ def full(runner):
         newest.on_failure = downloads.by_tag["needsS3"].on_failure = "skip"
     beside = [*lint(), *downloads.by_tag.values(), script(f"{DEBIAN_13} scripts/lab/servers.sh image"), script("scripts/test/test-embedding.sh")]
     build = Build(runner, all_targets(), is_release=True, beside=beside)
-    jobs = [script(f"{DEBIAN_13} scripts/test/test-servers.sh readme"), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
+    journey = script(f"{DEBIAN_13} scripts/test/test-servers.sh readme")
+    journey.checks_data = True
+    jobs = [journey, build.swift_test(), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
     jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
     jobs += [script("scripts/generate/docs.sh")]
     if not newest.skipped and not newest.failed:
@@ -312,7 +320,7 @@ def number(variable, default, maximum):
 
 
 def main(name="", *patterns):
-    plan = {plan.__name__: plan for plan in (quick, full, unit, only, soak, asan)}.get(name)
+    plan = {plan.__name__: plan for plan in (quick, full, only, soak, asan)}.get(name)
     if not plan or len(patterns) not in {only: [1], soak: [0, 1]}.get(plan, [0]) or {"-h", "--help"} & set(patterns):
         print(__doc__.strip())
         sys.exit(0 if {"-h", "--help"} & {name, *patterns} else 2)

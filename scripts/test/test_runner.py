@@ -22,6 +22,10 @@ EVENTS = "{events}"
 TIMED_OUT = 124
 # The fields of a job that `Runner.resume` saves.
 RECORDED = ("passed", "failed", "skipped", "reasons", "seconds", "cpu_seconds", "output")
+# A run passes with at most this many suites that failed first, and then passed alone.
+MAX_FLAKY_SUITES = 2
+# How a broken invariant, a trap or a fatal signal appears in a test's output or a daemon's log.
+CRASH = re.compile(rb"Fatal error: |\*\*\* Signal |\*\*\* Program crashed|DaemonCrash")
 CORES = len(os.sched_getaffinity(0))
 # Most suites spend their time waiting, so there are more workers than cores.
 WORKERS = min(5 * CORES, 24)
@@ -40,6 +44,11 @@ class Job:
     on_failure: str = "continue"
     # The tags of the job's tests.
     tags: set = field(default_factory=set)
+    # Whether a failure may mean lost or wrong data.
+    checks_data: bool = False
+    # False if other jobs run the same tests, so that this one counts as a single test.
+    counts_tests: bool = True
+    has_crashed: bool = False
     output: str = ""
     passed: list = field(default_factory=list)
     failed: list = field(default_factory=list)
@@ -50,11 +59,16 @@ class Job:
 
     def again(self):
         """The same job, without its results."""
-        return Job(self.name, self.command, self.minutes, self.environment)
+        return Job(self.name, self.command, self.minutes, self.environment, counts_tests=self.counts_tests)
 
     @property
     def file_name(self):
         return re.sub(r"[^\w.]+", "-", self.name)
+
+    @property
+    def failed_suites(self):
+        """The suites of a batch that had a failure, or else the job's name."""
+        return {test.split("/")[0] for test in self.failed if re.match(r"\w+\.\w+/", test)} or {self.name}
 
     def read_events(self, text):
         """Reads version 0 of the event stream (Documentation/ABI/JSON.md in swiftlang/swift-testing)."""
@@ -82,6 +96,8 @@ class Job:
         self.failed = names(failed) + [f"{test} did not finish" for test in names(tests - ended - skipped - failed)]
         if not tests:
             self.failed.append("found no tests")
+        if not self.counts_tests:
+            self.passed, self.skipped = [self.name] * bool(self.passed), []
 
     def read_lines(self, text):
         self.passed = re.findall(r"^ok    (.*)", text, re.MULTILINE)
@@ -139,7 +155,6 @@ class Runner:
         self.start = time.monotonic()
         # After this time the remaining jobs fail, so that a run that hangs still reports its results.
         self.deadline = math.inf
-        self.allows_flaky = True
         self.jobs = []
         # The first runs of the jobs that passed only the second time.
         self.flaky = []
@@ -243,6 +258,7 @@ class Runner:
             elif job.failed:
                 saved = self.logs / f"{job.file_name}-{time.strftime('%m%d-%H%M%S')}-{self.jobs.index(job)}"
                 shutil.copytree(directory, saved, dirs_exist_ok=True)
+                job.has_crashed = any(CRASH.search(file.read_bytes()) for file in saved.rglob("*") if file.is_file())
                 job.output += f"\n    The full output and logs are in {saved}"
                 verdict, details = "FAIL", [job.output]
         count = f" ({len(job.passed)})" if job.passed and not job.failed else ""
@@ -286,14 +302,22 @@ class Runner:
         elif process.returncode != 0 and not job.failed:
             job.failed.append(f"exited with status {process.returncode}")
 
+    def inexcusable_flakes(self):
+        """The reasons why the run fails, although these jobs passed the second time."""
+        reasons = [f"{job.name}: FLAKY, and a process crashed" for job in self.flaky if job.has_crashed]
+        reasons += [f"{job.name}: FLAKY, and it checks data" for job in self.flaky if job.checks_data]
+        count = sum(len(job.failed_suites) for job in self.flaky)
+        if count > MAX_FLAKY_SUITES:
+            reasons.append(f"{count} suites are FLAKY, and at most {MAX_FLAKY_SUITES} may be")
+        return reasons
+
     def finish(self):
         """Prints the summary, and exits with status 1 if anything failed."""
         slowest = sorted((job for job in self.jobs if job.passed), key=lambda job: -job.seconds)[:20]
         stages = self.stages + [("total", time.monotonic() - self.start)]
         passed = [test for job in self.jobs for test in job.passed]
         failed = [test if test.startswith(job.name) else f"{job.name}: {test}" for job in self.jobs for test in job.failed]
-        if not self.allows_flaky:
-            failed += [f"{job.name}: FLAKY: {test}" for job in self.flaky for test in job.failed]
+        failed += self.inexcusable_flakes()
         if self.is_interrupted:
             failed.append("the run was interrupted")
         if not passed and not failed:

@@ -4,6 +4,7 @@ import Logging
 @testable import StellarDaemon
 @testable import StellarGossip
 @testable import StellarPeers
+@testable import StellarPlanning
 @testable import StellarRPC
 @testable import StellarState
 

@@ -6,7 +6,7 @@ import StellarRPC
 
 /// Fuzzes a create request. Any request that passes the check must decode and convert without trapping.
 @Sendable func fuzzRequest(_ input: [UInt8]) {
-    let create = RPCMethod("stellar.services.application.v1.Application", "Create")
+    let create = StellarMethods.Application.createStream
     guard (try? RequestCheck().check(ByteBuffer(bytes: input), of: create)) != nil,
         let request = try? ApplicationCreateRequest(serializedBytes: input), let app = try? App(request: request)
     else { return }
@@ -20,14 +20,14 @@ import StellarRPC
 @Sendable func fuzzSpec(_ input: [UInt8]) {
     var request = ApplicationCreateRequest()
     request.spec = String(decoding: input, as: UTF8.self)
-    var message = RuntimeService()
-    message.spec = request.spec
-    if let service = try? Service(message) {
-        require(message.decodedSpec == service, "the decoder for stored services accepts every valid service")
-    }
+    if let service = ServiceExtension.decode(input) { _ = ServiceExtension.encode(service) }
     guard let stored = request.decodedSpec else { return }
     require(ApplicationCreateRequest(stored).decodedSpec == stored, "a stored app is the same after it is stored again")
     request.name = stored.name
     guard let app = try? App(request: request) else { return }
     require(app == stored, "both decoders give the same app")
+    for service in app.services {
+        let copy = ServiceExtension.decode(ServiceExtension.encode(service))
+        require(copy == service, "the decoder for stored services accepts every valid service")
+    }
 }

@@ -31,6 +31,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "proxy": fuzzProxy,
     "registry": fuzzRegistry,
     "response": fuzzResponse,
+    "remedy": fuzzRemedy,
     "request": fuzzRequest,
     "secrets": fuzzSecrets,
     "spec": fuzzSpec,

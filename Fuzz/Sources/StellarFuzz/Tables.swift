@@ -25,7 +25,6 @@
     check(Tables.nodeAddresses)
     check(Tables.nodeTunnels)
     check(Tables.subnets)
-    check(Tables.routes)
     check(Tables.dnsRecords)
     check(Tables.credentials)
     check(Tables.bearerTokens)

@@ -1,5 +1,6 @@
 @testable import StellarAgent
 @testable import StellarCore
+@testable import StellarPlanning
 @testable import StellarState
 
 /// Fuzzes volume status files and volume requests from other nodes. The input has one JSON value per line.

@@ -1,4 +1,4 @@
 #include "CStellarVersion.h"
 
-// Package.swift defines STELLAR_COMMIT from the environment variable of the same name.
-const char *stellar_commit(void) { return STELLAR_COMMIT; }
+// A release replaces this definition at link time (`commit_object` in scripts/lib.sh).
+__attribute__((weak)) const char *stellar_commit(void) { return ""; }

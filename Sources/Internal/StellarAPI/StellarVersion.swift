@@ -2,14 +2,14 @@ import CStellarVersion
 
 /// The version of Stellar, shared by the daemon, sctl and the CNI plugin.
 public enum StellarVersion {
-    /// The version number of this release. The original Stellar ended at 0.2.0.
-    public static let current = "0.5.0"
+    /// The version number of this release.
+    public static let current = "0.6.0"
 
     /// The commit that this binary was built from, followed by `-dirty` if tracked files were modified.
     ///
-    /// `make` passes it to the build in `STELLAR_COMMIT`. It is empty after a plain `swift build`, and outside a git checkout.
+    /// `make` links it into a release build. It is empty after a plain `swift build`, and outside a git checkout.
     public static let revision = String(cString: stellar_commit())
 
-    /// The version and, if known, the commit: `0.5.0 (1a2b3c4d5e6f)`.
+    /// The version and, if known, the commit: `0.6.0 (1a2b3c4d5e6f)`.
     public static var description: String { revision.isEmpty ? current : "\(current) (\(revision))" }
 }

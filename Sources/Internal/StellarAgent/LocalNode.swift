@@ -70,6 +70,15 @@ package struct LocalNode: LocalAppNode {
         }
     }
 
+    package func apply(
+        _ records: AppRecords,
+        _ occasion: Occasion,
+        by _: Requester,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppOutcome {
+        try await apply(records, occasion, progress)
+    }
+
     /// Stores an app's records and updates this node's replicas to match. The update continues even if the caller disconnects.
     package func apply(
         _ records: AppRecords,
@@ -102,6 +111,8 @@ package struct LocalNode: LocalAppNode {
         if let version = cache.current.versions[name], version.command == sent.command, version.status == sent.status {
             if let desired = cache.current.apps[name] { await reconciler.jobs.dispatch(desired) }
             outcome.failures = await reconciler.reconcile(name, occasion, progress)
+            // The daemon is stopping, which says nothing about the replicas. The next one finishes their operations.
+            try Task.checkCancellation()
             await reconciler.jobs.report(name, reconciler, to: progress)
             outcome.statuses = try await reconciler.currentStatus(of: [name])
         }
@@ -125,9 +136,10 @@ package struct LocalNode: LocalAppNode {
 
     package func perform(
         _ request: VolumeRequest,
+        by requester: Requester,
         _ progress: @escaping VolumeProgressHandler
     ) async throws -> [StoreEntry] {
-        try await reconciler.perform(request, progress)
+        try await reconciler.perform(request, by: requester, progress)
     }
 
     package func waitForInitialSync() async { await reconciler.receiveRecords() }
@@ -146,12 +158,5 @@ package struct LocalNode: LocalAppNode {
         _ body: @Sendable () async throws -> Result
     ) async rethrows -> Result {
         try await reconciler.holding(app, body)
-    }
-
-    package func replaceContainer(_ id: ContainerID) async throws {
-        guard await reconciler.statuses[id] != nil else {
-            throw StellarError(.notFound, "container \(id) not found on \(reconciler.node.id)")
-        }
-        if let failure = try await reconciler.replaceContainer(id) { throw failure }
     }
 }

@@ -17,50 +17,24 @@ extension Reconciler {
         // The revision can arrive through the store before the deploy's own request. That must not run a one-off service twice.
         let started = pending.remove(name) == nil ? cache.current.versions[name]?.command : nil
         await journalNewReplicas(name)
-        let ids = machines.keys.filter { $0.app == name }
-        let waiting = replicasSharingDirectories(ids)
-        for id in waiting { machines[id]?.waitsForOthers += 1 }
-        // Undo the increments on return. Check for zero, because a replica's state machine may have been recreated, with a
-        // fresh counter, while this function was suspended.
-        defer { for id in waiting where machines[id]?.waitsForOthers ?? 0 > 0 { machines[id]?.waitsForOthers -= 1 } }
+        let ids = machines.keys.filter { $0.app == name && lingering[$0] == nil }
         // A deploy must not start a finished replica of the revision that it replaces.
         let old = cache.current.apps[name]?.rollout?.slots ?? []
-        let request = { (machine: inout SlotMachine, token: SlotMachine.Token) in
+        let hasLingering = lingering.keys.contains { $0.app == name }
+        async let lateFailures = hasLingering ? removeLingering(of: name, progress) : []
+        let failures = await request(ids, progress) { machine, token in
             let hasStarted =
                 started != nil && machine.introducedBy == started
                 && machine.desired?.slot.service.restart.condition != .always
             let occasion = old.contains(machine.id) || hasStarted ? .noticed : occasion
             return machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
         }
-        let failures = await self.request(ids.filter { !waiting.contains($0) }, progress, request)
-        return waiting.isEmpty ? failures : failures + (await self.request(Array(waiting), progress, request))
-    }
-
-    /// Returns the replicas among `ids` that must not start yet, because they share host directories with replicas that are
-    /// being removed. Otherwise, renaming a database service would leave two processes writing to the same files.
-    func replicasSharingDirectories(_ ids: [ContainerID]) -> Set<ContainerID> {
-        let leaving = ids.compactMap { machines[$0]?.desired == nil ? machines[$0]?.former : nil }
-        guard !leaving.isEmpty else { return [] }
-        return Set(
-            ids.filter { id in
-                guard let machine = machines[id], let service = machine.desired?.slot.service else { return false }
-                return !machine.hasProcess && leaving.contains { $0.sharesFolders(with: service) }
-            }
-        )
+        return await failures + lateFailures
     }
 
     /// Restarts replicas on this node.
     package func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async -> [SlotFailure] {
         await request(ids.filter { machines[$0] != nil }, progress) { machine, token in machine.requestRestart(token) }
-    }
-
-    /// Recreates a replica's container, even if it is up to date.
-    ///
-    /// - Returns: The failure if the replica did not start.
-    package func replaceContainer(_ id: ContainerID) async throws -> SlotFailure? {
-        try await slotJournal.begin([id: .replace])
-        journaled([id: .replace])
-        return await request([id], { _ in }) { machine, token in machine.request(.requested, token) }.first
     }
 
     /// Sends a request to the state machines of several replicas, and waits for the results.

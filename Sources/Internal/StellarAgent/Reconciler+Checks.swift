@@ -1,5 +1,6 @@
 package import StellarCore
 import StellarState
+import StellarStore
 import StellarSystem
 
 /// A health check scheduled by a ``SlotMachine``.
@@ -57,17 +58,42 @@ extension Reconciler {
                 result = .unhealthy(text)
             }
         }
+        if result != .healthy, let limit = runner.processes.reachedProcessLimit(id) {
+            result = .unhealthy(
+                "it has reached its limit of \(limit) processes and threads. If zombies pile up, set \"init: true\"; "
+                    + "otherwise raise pids_limit"
+            )
+        }
         if case .missingProgram(let text, _) = result, let machine = machines[id], machine.status.health == .starting,
             machine.desired?.slot.service.networkMode != .host
         {
             let listeners = await runner.probes.listeningSockets(ofProcess: machine.status.pid)
             result = .missingProgram(text, isListening: listeners.contains { !$0.host.hasPrefix("127.") })
         }
+        let isAnswering = result == .healthy ? false : await isAnswering(planned)
         let wasStarting = machines[id]?.status.health == .starting
-        send(id) { $0.checked(planned.number, result, now: now) }
+        send(id) { $0.checked(planned.number, result, isAnswering: isAnswering, now: now) }
         // A deploy may be waiting for this replica, so report it without the usual delay. If this write fails, the delayed
         // one retries it.
         if wasStarting, machines[id]?.status.health == .healthy { _ = try? await writeStatus() }
+    }
+
+    /// See ``SlotStatus/isAnswering``. A replica without a port has nothing to answer, but a waived check must not hold it up.
+    private func isAnswering(_ planned: PlannedCheck) async -> Bool {
+        guard let machine = machines[planned.id], machine.mayAnswer(now) else { return false }
+        guard let port = machine.desired?.slot.service.readinessPort else { return machine.status.isCheckWaived }
+        return await runner.probes.run(.readiness(port: port), planned.id, at: planned.address) == .healthy
+    }
+
+    /// Whether the replicas that a service has had so far show that it runs without ever passing `check`.
+    func hasNeverPassed(_ check: HealthCheck, in slot: Slot) -> Bool {
+        guard !check.isReadinessOnly else { return false }
+        let statuses = store.keys(in: Tables.replicas).filter {
+            $0.child.app == slot.id.app && $0.child.service == slot.id.service
+        }.compactMap { store.get($0, from: Tables.replicas) }
+        let fingerprint = check.fingerprint
+        return statuses.contains { $0.failingCheck == fingerprint }
+            && statuses.allSatisfy { $0.failingCheck == fingerprint || [nil, .known(.starting)].contains($0.health) }
     }
 
     /// Whether a replica whose first port is closed is ready all the same, because another port of its service is open.
@@ -80,7 +106,7 @@ extension Reconciler {
             })
         else { return false }
         // If another replica serves the first port, this one would refuse its share of those connections.
-        if let sibling = directory.serving(["\(id.app).\(id.service)"]).values.joined().first,
+        if let sibling = directory.serving(["\(id.app).\(id.service)"]).values.joined().first(where: \.isServing),
             await runner.probes.run(planned.check, id, at: sibling.address) == .healthy
         {
             return false

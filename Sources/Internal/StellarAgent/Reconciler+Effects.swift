@@ -55,14 +55,16 @@ extension Reconciler {
                 var replica = Replica(address: address, endpoints: endpoints, startedAt: since, pid: pid)
                 replica.isPublished = !slot.service.ports.isEmpty
                 replica.drainTimeout = slot.service.drainTimeout
+                replica.specification = SpecificationHash(of: slot.service)
+                replica.accessHash = slot.service.endpoints.accessHash
                 replica.isServing = machines[id]?.status.isServing ?? true
-                replica.isStarting = machines[id]?.status.health == .starting
+                replica.setReadiness(from: machines[id]?.status)
                 directory.set(id, on: node.id, replica)
                 wakeSidecars(of: id)
             case .serve(let isServing):
                 guard var replica = directory.replica(id, on: node.id) else { break }
                 replica.isServing = isServing
-                replica.isStarting = machines[id]?.status.health == .starting
+                replica.setReadiness(from: machines[id]?.status)
                 directory.set(id, on: node.id, replica)
             case .check(let number, let check, let address, let moment):
                 plan(PlannedCheck(id: id, number: number, check: check, address: address), at: moment)
@@ -194,6 +196,7 @@ extension Reconciler {
         // the container is up to date and is running or has stopped permanently, because it will not be started.
         let isSettled = container?.task?.isAlive == true || machines[slot.id]?.status.isOver == true
         if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
+            try await waitForPredecessors(of: slot)
             try await withVolumes(of: slot, starts: false) {}
             try await checkHostPaths(of: slot)
             _ = try slot.joining(shared)
@@ -229,9 +232,13 @@ extension Reconciler {
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
             if case .known(let health) = status.newCheck ?? status.health { observation.health = health }
             observation.isTryingNewCheck = status.newCheck != nil
-            observation.wasNeverHealthy = status.wasNeverHealthy == true
+            observation.wasNeverHealthy = status.wasNeverHealthy
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
+        if observation.startedAt != nil, let status = report?.status {
+            observation.isCheckWaived = status.isCheckWaived && status.failingCheck == observation.check?.fingerprint
+            observation.isAnswering = status.isAnswering
+        }
         // `isAttached` is only used to decide whether an interrupted create had completed. So the network namespace is
         // inspected only if the journal has an unfinished create and the process is alive.
         observation.isAttached = isBegun && container?.task?.isAlive == true
@@ -289,6 +296,7 @@ extension Reconciler {
         let report: SlotRunner.Report = { state, pull in
             watchers.report(tokens, SlotProgress(id: id, state: state, pull: pull))
         }
+        try await waitForPredecessors(of: slot)
         try await checkHostPaths(of: slot)
         let permit: SlotRunner.Permit = { slot in
             await self.recordHostPaths(of: slot)
@@ -310,6 +318,7 @@ extension Reconciler {
                     : try await runner.restart(slot, address, report: report, permit: permit)
             }
             running.check = await check
+            running.isCheckWaived = running.check.map { hasNeverPassed($0, in: slot) } ?? false
             running.health = await runner.readiness(of: id, check: running.check, address: running.address)
             return .started(running)
         } catch let failure as SlotFailure where failure.hasRun {
@@ -321,5 +330,12 @@ extension Reconciler {
 
     func ending(_ status: UInt32?, _ id: ContainerID) -> SlotExit {
         SlotExit(status: status, words: runner.describe(status, id))
+    }
+}
+
+extension Replica {
+    fileprivate mutating func setReadiness(from status: SlotStatus?) {
+        isAnswering = status?.isAnswering == true
+        isStarting = status?.health == .starting && !isAnswering
     }
 }

@@ -25,33 +25,10 @@ extension Reconciler {
 
     /// Call this after the container has been created, and before its process starts.
     func recordHostPaths(of slot: Slot) async {
-        await record(slot.service.hostDataPaths, of: slot.id.app, evidence: .start)
-    }
-
-    /// Records the host paths that were used without a record, as they were by version 0.4.0.
-    func adoptHostPaths(of observed: [ObservedContainer]) async {
-        for container in observed {
-            guard let desired = ContainerID(container.id).flatMap({ machines[$0]?.desired }),
-                container.specification == desired.specification
-            else { continue }
-            let evidence: HostPathEvidence = container.task?.isAlive == true ? .process : .container
-            await record(desired.slot.service.hostDataPaths, of: desired.slot.id.app, evidence: evidence)
-        }
-        // Jobs and stopped services have no containers.
-        for (app, desired) in cache.current.apps.sorted(by: { $0.key < $1.key }) {
-            for service in desired.services where !service.hostDataPaths.isEmpty {
-                let nodes = desired.nodes(of: service.name)
-                if nodes.isEmpty || nodes.contains(node.id) {
-                    await record(service.hostDataPaths, of: app, evidence: .service)
-                }
-            }
-        }
-    }
-
-    private func record(_ paths: [String], of app: String, evidence: HostPathEvidence) async {
+        let (paths, app) = (slot.service.hostDataPaths, slot.id.app)
         guard !paths.isEmpty else { return }
         do {
-            try await runner.files.recordHostPaths(paths, for: user(app), evidence: evidence)
+            try await runner.files.recordHostPaths(paths, for: user(app))
         } catch {
             logger.warning(
                 "cannot record the use of a host path",

@@ -24,12 +24,8 @@ extension Reconciler {
         // if another node restores that same version.
         applied[name] = cache.apps[name] == nil ? nil : cache.versions[name]
         directory.setServices(cache.apps[name]?.services.map(\.name) ?? [], of: name)
-        let slots =
-            cache.apps[name].map { desired in
-                desired.slots(on: node.id).map {
-                    desired.keepingUpgrade(of: $0, status: store.status(of: $0.id, on: node.id))
-                }
-            } ?? []
+        directory.setUntested(in: self.cache.received.apps[name], of: name)
+        let slots = cache.apps[name].map(slots(of:)) ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
         // Compute each spec's hash only once. The key is the whole spec and not the service name, because replicas of one
         // service have different specs during a rollout.
@@ -37,11 +33,14 @@ extension Reconciler {
         for slot in slots {
             let hash = hashes[slot.service] ?? SpecificationHash(of: slot.service)
             hashes[slot.service] = hash
+            lingering[slot.id] = nil
             let isNew = machines[slot.id]?.desired?.specification != hash
             send(slot.id) { $0.apply(DesiredSlot(slot, specification: hash)) }
             if isNew { machines[slot.id]?.introducedBy = cache.versions[name]?.command }
         }
-        for id in gone.sorted() { send(id) { $0.apply(nil) } }
+        let spec = cache.apps[name].map { App(name: name, services: $0.release.app.services + $0.removedServices) }
+        let earlier = exchange(&appliedSpecs[name], with: slots.isEmpty ? nil : spec)
+        for id in gone.sorted() { unassign(id, from: earlier) }
         if !slots.isEmpty || !gone.isEmpty { pending.insert(name) }
     }
 
@@ -84,6 +83,25 @@ extension Reconciler {
                     metadata: ["replica": "\(failure.id)", "reason": "\(failure.reason)"]
                 )
             }
+        }
+    }
+
+    /// The replicas that this node should run. None goes back to older code on its data because of a conflict.
+    private func slots(of desired: DesiredApp) -> [Slot] {
+        let slots = desired.slots(on: node.id)
+        guard slots.contains(where: \.service.hasDataOnNodes) else { return slots }
+        let history = AppHistory(of: desired.name, in: store)
+        let lost = history.lost(in: desired).map { ($0.release, history[$0.release.parent]?.release.pinned) }
+        return slots.map { slot in
+            let status = { [store, node] in store.status(of: slot.id, on: node.id) }
+            // The version that won is older only if it has the image that the lost one replaced.
+            for (release, parent) in lost
+            where slot.service.isPulled && parent?.service(named: slot.id.service)?.hasImage(of: slot.service) == true
+                && release.pinned.service(named: slot.id.service)?.hasImage(of: slot.service) == false
+            {
+                if case let kept = slot.keepingUpgrade(to: release, status: status()), kept != slot { return kept }
+            }
+            return desired.keepingUpgrade(of: slot, status: status())
         }
     }
 }

@@ -18,7 +18,6 @@ extension Reconciler {
         try await runner.runtime.waitForPendingWork()
         let observed = try await runner.runtime.containers()
         try await readAddresses(of: observed)
-        await adoptHostPaths(of: observed)
         let (strays, present) = (try await strays(observed), Set(observed.map(\.id)))
         // The strays (containers and other resources of no known replica) may belong to apps that this node has not heard of
         // yet, because its database may be new or outdated. Remove them only after waiting for a sync with other nodes.

@@ -7,16 +7,12 @@ extension Reconciler {
 
     /// Drains and stops all containers, each with its own signal and grace period, and starts no others from now on.
     ///
-    /// The containers stay in place, so the next daemon starts them again. A service stops before those it depends on.
+    /// The containers stay in place, so the next daemon starts them again.
     package func shutDown() async {
         isShuttingDown = true
         do {
             try await recover()
-            let replicas = Dictionary(grouping: machines.keys) { id in
-                cache.current.apps[id.app]?.app.dependencies(of: id.service).count ?? 0
-            }
-            // A service has more transitive dependencies than any service that it depends on.
-            for (_, ids) in replicas.sorted(by: { $0.key > $1.key }) { await stop(ids, because: Self.shutdownReason) }
+            await stop(Array(machines.keys), because: Self.shutdownReason)
             try await stopRemainingContainers()
             _ = try await writeStatus()
         } catch {
@@ -35,8 +31,14 @@ extension Reconciler {
         }
     }
 
-    /// Drains and stops replicas, and waits for them. The caller must first prevent their start, or they restart.
+    /// Drains and stops replicas, dependents first, and waits for them. The caller must first prevent their start, or they restart.
     func stop(_ replicas: [ContainerID], because reason: String) async {
+        // A service has more transitive dependencies than any service that it depends on.
+        let groups = Dictionary(grouping: replicas) { appliedSpecs[$0.app]?.dependencies(of: $0.service).count ?? .max }
+        for (_, ids) in groups.sorted(by: { $0.key > $1.key }) { await stopTogether(ids, because: reason) }
+    }
+
+    private func stopTogether(_ replicas: [ContainerID], because reason: String) async {
         for id in replicas where machines[id]?.desired != nil { send(id) { $0.requestStop(because: reason) } }
         // Queue a request behind each stop. It is expected to fail, because the replica cannot start.
         _ = await request(replicas.filter { machines[$0] != nil }, { _ in }) { machine, token in

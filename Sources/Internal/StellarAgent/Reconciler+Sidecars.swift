@@ -51,7 +51,7 @@ extension Reconciler {
     /// Makes the sidecars of a running replica start, or check that they are still in its network.
     func wakeSidecars(of owner: ContainerID) {
         let sidecars = machines.values.filter {
-            $0.id.app == owner.app && $0.desired?.slot.service.networkOwner == owner.service && $0.waitsForOthers == 0
+            $0.id.app == owner.app && $0.desired?.slot.service.networkOwner == owner.service
         }
         for id in sidecars.map(\.id).sorted() { send(id) { $0.request(.noticed) } }
     }

@@ -110,7 +110,13 @@ extension Reconciler {
             let change = Tables.replicas.put(value, at: NestedKey(node.id, id))
             if before?.value != change.value { changes.append(change) }
         }
-        return changes + reported.keys.sorted().map { Tables.replicas.delete(NestedKey(node.id, $0)) }
+        // A replica that the previous daemon began to stop may still need its dependencies, which wait for this record to go.
+        let gone = reported.keys.filter { id in
+            guard machines[id] != nil || clock.now < start + recordsWait, let status = store.status(of: id, on: node.id)
+            else { return true }
+            return status.state != .known(.deleting) || !hasLiveProcess(status)
+        }
+        return changes + gone.sorted().map { Tables.replicas.delete(NestedKey(node.id, $0)) }
     }
 }
 
@@ -131,9 +137,9 @@ extension PreviousSlotStatus {
         let hasRun = exitedAt != nil && !didOverflow && (isNew || status.state == .known(.running))
         let run = hasRun ? Duration.seconds(min(max(seconds, 0), 86_400)) : nil
         self.init(
-            isOver: status.isOver ?? false,
+            isOver: status.isOver,
             hasFailed: status.state == .known(.failed),
-            restartsInARow: count(status.restartsInARow ?? 0),
+            restartsInARow: count(status.restartsInARow),
             restarts: count(status.restarts),
             reason: status.reason,
             output: status.output ?? [],

@@ -60,6 +60,9 @@ package actor Reconciler {
     private var generation = 0
     /// The version of each app that was last applied to the state machines.
     package var applied: [String: AppVersion] = [:]
+    /// The spec of each app that has replicas here, as it was last applied.
+    var appliedSpecs: [String: App] = [:]
+    var lingering: [ContainerID: LingeringReplica] = [:]
     /// Apps whose latest version still has to be reconciled on this node.
     package var pending: Set<String> = []
     /// The number of user commands in progress for each app. Background reconciliation skips these apps, because each command
@@ -245,9 +248,7 @@ package actor Reconciler {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
         listing = (containers, clock.now)
         canListContainers = true
-        // A resync can come between a new revision and the request that acts on it.
-        let waiting = Dictionary(grouping: machines.keys, by: \.app).values.flatMap(replicasSharingDirectories)
-        for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 && !waiting.contains(id) {
+        for id in machines.keys.sorted() {
             let container = containers[id.description]
             let hasStopped = container?.task?.isAlive != true && machines[id]?.needsExitStatus == true
             let ended = hasStopped ? container?.task.map { ending($0.exitStatus, id) } : nil

@@ -23,9 +23,9 @@ struct BackupCatalog: Sendable {
         var manifest = ""
         /// Higher than that of all backups that existed when it started. Unlike `time`, it does not depend on a clock.
         var sequence: Int64 = 0
-        /// The fingerprint of the key of the node that made it; nil without access control, and in version 0.4.0.
+        /// The fingerprint of the key of the node that made it; nil without access control.
         var author: String?
-        /// The volumes that were saved as files, with their sizes in bytes. Version 0.4.0 did not record them.
+        /// The volumes that were saved as files, with their sizes in bytes.
         var volumes: [VolumeID: UInt64] = [:]
         /// The sizes of the dumps, by replica.
         var dumps: [ContainerID: UInt64] = [:]
@@ -40,6 +40,9 @@ struct BackupCatalog: Sendable {
         var scope: String?
 
     }
+
+    /// The format of the backups that this version makes. The manifests of versions before 0.6 state none.
+    fileprivate static let format = 1
 
     private static let day: Int64 = 86_400
 
@@ -57,10 +60,13 @@ struct BackupCatalog: Sendable {
     private let snapshots: [RepositorySnapshot]
     /// Whether a snapshot could not be read. It may be the manifest of any backup.
     private let hasDamage: Bool
+    /// The ids of the backups whose format is too old. They are never read or deleted.
+    let unsupported: Set<String>
 
     init(_ snapshots: [RepositorySnapshot], hasDamage: Bool = false) {
         self.hasDamage = hasDamage
         self.snapshots = snapshots
+        unsupported = Set(snapshots.filter(\.isUnsupportedManifest).flatMap { $0.values(of: "backup") })
         retirements = Array(snapshots.flatMap(\.tags).compactMap(Retirement.init(tag:)).prefix(Self.maximumRetirements))
         // A slow backup has several manifests, of which the last one counts.
         let manifests = snapshots.compactMap(Backup.init).map { ($0.id, $0) }
@@ -97,7 +103,7 @@ struct BackupCatalog: Sendable {
         let candidates = try candidates(at: at, for: nil)
         guard let backup = candidates.last(where: { $0.scope == nil }) ?? candidates.last else {
             let scope = at.isEmpty ? "at this location" : "from \(at) or earlier"
-            throw StellarError(.notFound, "there is no backup \(scope) (see: sctl backups list)")
+            throw StellarError(.notFound, "there is no backup \(scope) (see: \(Remedy("backups", "list")))")
         }
         try checkNoneIsHidden(after: backup, at: at)
         return backup
@@ -107,7 +113,8 @@ struct BackupCatalog: Sendable {
     func candidates(at: String, for series: Int64?) throws -> [Backup] {
         if let named = backups.filter({ $0.id == at }).nonEmpty { return named }
         guard let limit = at.isEmpty ? .max : Self.endOfPeriod(at) else {
-            let advice = "use an id from sctl backups list, or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
+            let advice =
+                "use an id from \(Remedy("backups", "list")), or a time in UTC such as 2027-01-31 or \"2027-01-31 14:30\""
             throw StellarError(.notFound, "there is no backup \(quoted(at)); \(advice)")
         }
         let earlier = history(of: series ?? .max).filter { $0.time <= limit }
@@ -138,19 +145,20 @@ struct BackupCatalog: Sendable {
     func expired(
         for series: Int64,
         now: Int64,
-        retention: BackupRetention = .init()
+        retention: BackupRetention = .init(),
+        needed: Set<String> = []
     ) -> (manifests: [String], parts: [String]) {
         guard !hasDamage else { return ([], []) }
         let duplicates = duplicates()
         let own = backups.filter { $0.series <= series && !duplicates.contains($0.series) && !isAbandoned($0) }
-        let kept = retention.kept(of: own, now: now)
+        let kept = retention.kept(of: own, now: now, needed: needed)
         let dropped = Set(own.map(\.id)).subtracting(kept)
-        let needed = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))
+        let keptParts = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))
         let all = snapshots.compactMap(Backup.init)
         let manifests = Set(all.map(\.manifest))
         let parts = snapshots.filter { snapshot in
             guard let id = snapshot.values(of: "backup").first, !manifests.contains(snapshot.id),
-                !needed.contains(Self.shortID(of: snapshot.id))
+                !unsupported.contains(id), !keptParts.contains(Self.shortID(of: snapshot.id))
             else { return false }
             // The rest are first passes, on which the next backup builds, or parts of a backup that may still be running.
             return dropped.contains(id) || snapshot.time < now - 3 * Self.day
@@ -162,11 +170,11 @@ struct BackupCatalog: Sendable {
 }
 
 extension BackupCatalog.Backup {
-    /// Returns nil unless the snapshot is a manifest.
+    /// Returns nil unless the snapshot is a manifest in a supported format.
     fileprivate init?(_ snapshot: RepositorySnapshot) {
         func number(_ name: String) -> Int64? { snapshot.values(of: name).first.flatMap { Int64($0) } }
         guard let id = snapshot.values(of: "backup").first, let time = number("time"), let series = number("series"),
-            [time, series].allSatisfy({ $0 >> 37 == 0 })
+            [time, series].allSatisfy({ $0 >> 37 == 0 }), !snapshot.isUnsupportedManifest
         else { return nil }
         self.init(
             id: id,
@@ -189,7 +197,7 @@ extension BackupCatalog.Backup {
     var tags: [String] {
         let basics = [
             BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
-            "sequence=\(sequence)", isComplete ? "complete" : "partial",
+            "format=\(BackupCatalog.format)", "sequence=\(sequence)", isComplete ? "complete" : "partial",
         ]
         let details: [String] = authorTags + contentTags
         return basics + details + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
@@ -197,6 +205,8 @@ extension BackupCatalog.Backup {
 }
 
 extension RepositorySnapshot {
+    fileprivate var isUnsupportedManifest: Bool { !values(of: "series").isEmpty && values(of: "format").isEmpty }
+
     func values(of name: String) -> [String] {
         tags.filter { $0.hasPrefix("\(name)=") }.map { String($0.dropFirst(name.count + 1)) }
     }
@@ -206,9 +216,19 @@ extension BackupRepository {
     private static var manifestName: String { "cluster.json" }
     private static var maximumManifestSize: Int { 1 << 30 }
 
+    /// Throws if the location has only backups whose format is too old. Beside newer ones they are ignored, so that one forged
+    /// snapshot cannot prevent a restore.
     func catalog() async throws -> BackupCatalog {
         let found = try await listing()
-        return BackupCatalog(found.snapshots, hasDamage: found.hasDamage)
+        let catalog = BackupCatalog(found.snapshots, hasDamage: found.hasDamage)
+        guard catalog.unsupported.isEmpty || !catalog.backups.isEmpty else {
+            throw StellarError(
+                .failedPrecondition,
+                "the backups at \(location.url) are from a Stellar version before 0.6, and this version cannot read them. "
+                    + "They were not changed. Restore them with the version that made them, or choose another location"
+            )
+        }
+        return catalog
     }
 
     /// Deletes the manifests first, so that an interruption leaves no backup without its parts.
@@ -216,9 +236,10 @@ extension BackupRepository {
         in catalog: BackupCatalog,
         series: Int64,
         now: Int64,
-        retention: BackupRetention = .init()
+        retention: BackupRetention = .init(),
+        needed: Set<String>
     ) async throws {
-        let (manifests, parts) = catalog.expired(for: series, now: now, retention: retention)
+        let (manifests, parts) = catalog.expired(for: series, now: now, retention: retention, needed: needed)
         if !manifests.isEmpty { try await forget(manifests, prune: parts.isEmpty) }
         if !parts.isEmpty { try await forget(parts, prune: true) }
     }

@@ -18,7 +18,7 @@ package struct BackupContext: Sendable {
     var apps: Orchestrator
     var reconciler: Reconciler
     var host: any BackupHost
-    /// nil if access control is off.
+    /// nil in simulations.
     var access: AccessParts?
     var random: RandomSource
     var logger: Logger
@@ -47,6 +47,7 @@ package struct BackupContext: Sendable {
     var own: String { cluster.own.id }
     var clock: HostClock { cluster.clock }
     var volumes: any VolumeBackend { reconciler.volumes.disk }
+    var policy: PrivilegePolicy { apps.context.policy }
     var images: any BackupImages { host.images }
 
     func randomNumber() -> UInt64 {
@@ -60,8 +61,17 @@ package struct BackupContext: Sendable {
         return Base32.text(random.bytes(count))
     }
 
-    func session(at location: BackupLocation, report: @escaping BackupReporter = { _ in }) throws -> BackupSession {
-        BackupSession(context: self, repository: try host.repository(at: location), report: report)
+    func session(
+        at location: BackupLocation,
+        for requester: Requester,
+        report: @escaping BackupReporter = { _ in }
+    ) throws -> BackupSession {
+        BackupSession(
+            context: self,
+            repository: try host.repository(at: location),
+            requester: requester,
+            report: report
+        )
     }
 }
 
@@ -72,6 +82,7 @@ package typealias BackupReporter = @Sendable (BackupEvent) -> Void
 package struct BackupSession: Sendable {
     var context: BackupContext
     package var repository: any BackupRepository
+    var requester: Requester
     var report: BackupReporter
 
     /// Reports the start of a step, and returns the function that reports its progress.

@@ -4,7 +4,7 @@ import StellarAgent
 import StellarCore
 import StellarOrchestrator
 import StellarPeers
-import StellarState
+package import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
@@ -47,7 +47,6 @@ package final class BackupCoordinator: Sendable {
     private let maintenanceLock = KeyedLock<SingleKey>()
     private let appWork = Mutex<[String: AppWork]>([:])
     private let lastPlan = Mutex<Plan?>(nil)
-    private let lastSeenSuccess = Mutex<Int64?>(nil)
     private let lastScheduled = Mutex<ContinuousClock.Instant?>(nil)
 
     package init(context: BackupContext) {
@@ -55,7 +54,13 @@ package final class BackupCoordinator: Sendable {
         retirement = RetirementWatch(context: context)
         context.apps.context.backUpApps { [weak self] app, note in
             guard let self else { throw CancellationError() }
-            return try await backUp(app: app, report: { _ in }, onWait: { note("\(Self.waitingForDeletion).") }).id
+            // The user who deploys gets no access to the backup, so the deploy role is enough.
+            return try await backUp(
+                app: app,
+                by: .daemon,
+                report: { _ in },
+                onWait: { note("\(Self.waitingForDeletion).") }
+            ).id
         }
     }
 
@@ -63,27 +68,24 @@ package final class BackupCoordinator: Sendable {
     private var restoringApps: Set<String> { appWork.withLock { Set($0.filter { $0.value == .restore }.keys) } }
     private var now: Int64 { context.cluster.clock.unixSeconds }
 
-    /// The node whose coordinator acts.
-    package func activeNode() async -> String { await context.coordinator() }
+    /// The node whose coordinator acts. With a full disk, restic cannot run, and the store misses new apps.
+    package func activeNode() async -> String {
+        await context.cluster.nodes().filter { !$0.isDiskFull }.ranked(for: "backups").first?.id ?? context.own
+    }
 
     /// Runs the schedule until the task is cancelled.
     package func run() async {
         let clock = context.cluster.clock
-        let startTime = now
         let controller = Controller(failure: "backups failed", clock: clock, logger: context.logger)
         // A node that has just started does not know yet what the others have done.
         guard (try? await clock.sleep(for: .seconds(60))) != nil else { return }
         await controller.run(on: [store.changes(in: Tables.backupSettings)]) {
             guard let status = BackupStatus(in: store) else { return }
             controller.wake(after: .seconds(60))
-            if let time = status.lastSuccess, lastSeenSuccess.withLock({ exchange(&$0, with: time) }) != time {
-                try? await context.recordVolumes(ofUnrecordedBackupAt: time)
-            }
             // A minority may have outdated apps and volumes, which must not become the latest backup.
             let isMinority = await context.cluster.nodes().availableIDs.count * 2 < store.machines.count
             let isMaintenanceDue = status.isMaintenanceDue(now: now) && restoringApps.isEmpty
-            let isBackupDue = status.isBackupDue(now: now) || status.needsRepeat(since: startTime)
-            guard isMaintenanceDue || isBackupDue, !isMinority, !lock.isHeld(.only),
+            guard isMaintenanceDue || status.isBackupDue(now: now), !isMinority, !lock.isHeld(.only),
                 await activeNode() == context.own
             else { return }
             if !isMaintenanceDue {
@@ -91,7 +93,7 @@ package final class BackupCoordinator: Sendable {
                 let last = lastScheduled.withLock { $0 }
                 guard last.map({ clock.now - $0 >= .seconds(600) }) ?? true else { return }
                 lastScheduled.withLock { $0 = clock.now }
-                try await backUp { _ in }
+                try await backUp(by: .daemon) { _ in }
             } else {
                 try await interruptibly { try await self.maintenanceLock.withLock(.only) { try await self.maintain() } }
             }
@@ -112,41 +114,55 @@ package final class BackupCoordinator: Sendable {
         var response = BackupListResponse()
         response.options = store.backupPreferences.message
         response.url = settings.location.url
-        let catalog = try await context.session(at: settings.location).catalog()
+        let catalog = try await context.session(at: settings.location, for: .daemon).catalog()
         response.backups = catalog.backups.map { backup in
             var info = backup.info
             info.abandoned = catalog.isAbandoned(backup)
             return info
         }
-        let errors = [.damage, .backup, .maintenance].flatMap { store.backupOutcome($0)?.errors ?? [] }
-        response.warnings = Set(errors).sorted() + context.notCovered
-        if settings.isOff { response.warnings.append("nightly backups are off (see: sctl backups setup)") }
+        // The cause may have been fixed since, so each error says when it happened.
+        var times: [String: Int64] = [:]
+        for outcome in [.damage, .backup, .maintenance].compactMap({ store.backupOutcome($0) }) {
+            for error in outcome.errors { times[error] = max(times[error] ?? 0, outcome.time) }
+        }
+        response.warnings =
+            times.map { "the attempt at \(WallClock.rfc3339($1)) failed: \($0)" }.sorted() + context.notCovered
+        if settings.isOff { response.warnings.append("nightly backups are off (see: \(Remedy("backups", "setup")))") }
         if settings.predatesRotation { response.warnings.append(Self.pausedByRotation) }
         return response
     }
 
     /// Reports what a restore would do. Unlike the restore itself, this interrupts no backup.
-    package func planRestore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
-        let restore = try await context.session(at: context.settings().location, report: report).prepare(request)
+    package func planRestore(
+        _ request: BackupRestoreRequest,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws {
+        let restore = try await context.session(at: context.settings().location, for: requester, report: report)
+            .prepare(request)
         guard let backup = restore.backup, let manifest = restore.manifest else { return }
         let chosen = ChosenBackup(backup: backup, manifest: manifest)
         lastPlan.withLock { $0 = Plan(name: request.name, expiry: now + Plan.lifetime, chosen: chosen) }
     }
 
-    package func restore(_ request: BackupRestoreRequest, report: @escaping BackupReporter) async throws {
+    package func restore(
+        _ request: BackupRestoreRequest,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws {
         try await restoring(request, report: report) {
             let plan = lastPlan.withLock { $0.take() }
             let isPlanned = plan.map { $0.name == request.name && $0.chosen.backup.id == request.at && now < $0.expiry }
-            let session = try context.session(at: context.settings().location, report: report)
+            let session = try context.session(at: context.settings().location, for: requester, report: report)
             let restore = try await session.prepare(request, planned: isPlanned == true ? plan?.chosen : nil)
             try await restore.run()
             if let backup = restore.backup { report(.with { $0.backup = backup.info }) }
         }
     }
 
-    package func verify(report: @escaping BackupReporter) async throws {
+    package func verify(by requester: Requester, report: @escaping BackupReporter) async throws {
         try await interruptibly(report) { [self] in
-            let session = try context.session(at: context.settings().location, report: report)
+            let session = try context.session(at: context.settings().location, for: requester, report: report)
             let catalog = try await session.repository.catalog()
             try await readBack(part: 1, of: 1, catalog, in: session)
             await record(.damage, nil)
@@ -156,7 +172,7 @@ package final class BackupCoordinator: Sendable {
         }
     }
 
-    package func backUp(report: @escaping BackupReporter) async throws {
+    package func backUp(by requester: Requester, report: @escaping BackupReporter) async throws {
         try await interruptibly(report) { [self] in
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
@@ -166,7 +182,7 @@ package final class BackupCoordinator: Sendable {
             }
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
             try await recording(.backup, BackupOutcome(time: time)) { _ in
-                let backup = try await makeBackup(of: nil, with: settings, report: report)
+                let backup = try await makeBackup(of: nil, with: settings, by: requester, report: report)
                 await record(.success, BackupOutcome(time: time))
                 report(.with { $0.backup = backup.info })
             }
@@ -176,6 +192,7 @@ package final class BackupCoordinator: Sendable {
     /// Backs up one app. Throws unless all of it was saved.
     private func backUp(
         app: String,
+        by requester: Requester,
         report: @escaping BackupReporter,
         onWait: () -> Void
     ) async throws -> BackupCatalog.Backup {
@@ -184,22 +201,28 @@ package final class BackupCoordinator: Sendable {
             throw StellarError(.failedPrecondition, "\(app) is being restored; try again when that has finished")
         }
         return try await working(.backup, on: app, report: report) {
-            let session = try context.session(at: context.settings().location)
+            let session = try context.session(at: context.settings().location, for: requester)
             // A deletion can also begin between two parts of the backup.
             return try await session.waitingForLock(onWait: onWait) {
                 try await session.repository.testWriting()
-                return try await makeBackup(of: app, with: context.settings(), report: report)
+                return try await makeBackup(of: app, with: context.settings(), by: requester, report: report)
             }
         }
     }
 
     /// Implements `Backups.Run`.
-    package func backUp(_ request: BackupRunRequest, report: @escaping BackupReporter) async throws {
-        guard let app = request.app.nonEmpty else { return try await backUp(report: report) }
+    package func backUp(
+        _ request: BackupRunRequest,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws {
+        guard let app = request.app.nonEmpty else { return try await backUp(by: requester, report: report) }
         guard Name.problem(with: app) == nil else {
-            throw StellarError(.invalidArgument, "invalid app name \(quoted(app)) (see: sctl ls)")
+            throw StellarError(.invalidArgument, "invalid app name \(quoted(app)) (see: \(Remedy("ls")))")
         }
-        let backup = try await backUp(app: app, report: report) { report(.with { $0.step = Self.waitingForDeletion }) }
+        let backup = try await backUp(app: app, by: requester, report: report) {
+            report(.with { $0.step = Self.waitingForDeletion })
+        }
         report(.with { $0.backup = backup.info })
     }
 
@@ -209,10 +232,11 @@ package final class BackupCoordinator: Sendable {
     private func makeBackup(
         of app: String?,
         with settings: BackupSettings,
+        by requester: Requester,
         mayRepeat: Bool = true,
         report: @escaping BackupReporter
     ) async throws -> BackupCatalog.Backup {
-        let session = try context.session(at: settings.location, report: report)
+        let session = try context.session(at: settings.location, for: requester, report: report)
         let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
         var run = try await BackupRun(
             of: app,
@@ -226,7 +250,7 @@ package final class BackupCoordinator: Sendable {
         await context.recordVolumes(of: backup, dumps: run.dumps, at: settings.location, after: catalog)
         if run.isOutdated, mayRepeat {
             session.step("Backing up again, because an app was deployed meanwhile")
-            return try await makeBackup(of: app, with: settings, mayRepeat: false, report: report)
+            return try await makeBackup(of: app, with: settings, by: requester, mayRepeat: false, report: report)
         }
         guard backup.missing.isEmpty else {
             let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
@@ -256,20 +280,25 @@ package final class BackupCoordinator: Sendable {
         if let problem = retirement.problem { session.warn(problem) }
         let catalog = context.view(of: stored)
         guard !catalog.isDuplicate(series) else {
-            let problem =
-                "the cluster that this one was restored from still backs up to \(session.repository.location.url)"
-            throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
+            let problem = "another cluster backs up to \(session.repository.location.url)"
+            throw StellarError(
+                .failedPrecondition,
+                "\(problem); choose another location with: \(Remedy("backups", "setup", "URL"))"
+            )
         }
         guard catalog.nextSequence < .max else {
             let problem = "the backup location has a forged record, so new backups could not be put in order"
-            throw StellarError(.failedPrecondition, "\(problem); choose another location with: sctl backups setup URL")
+            throw StellarError(
+                .failedPrecondition,
+                "\(problem); choose another location with: \(Remedy("backups", "setup", "URL"))"
+            )
         }
         // Anyone who can deploy can ask for any number of these.
         if isForOneApp, catalog.isCrowded {
             throw StellarError(
                 .resourceExhausted,
                 "the backup location has too many snapshots for a backup of one app; wait until old backups are "
-                    + "deleted, or choose a new location with: sctl backups setup URL"
+                    + "deleted, or choose a new location with: \(Remedy("backups", "setup", "URL"))"
             )
         }
         return catalog
@@ -281,7 +310,7 @@ package final class BackupCoordinator: Sendable {
         let done = max(store.backupOutcome(.maintenance)?.count ?? 0, 0) % Self.readBackParts
         try await recording(.maintenance, BackupOutcome(time: now, count: done)) { outcome in
             let settings = try context.settings()
-            let session = try context.session(at: settings.location)
+            let session = try context.session(at: settings.location, for: .daemon)
             let catalog = try await open(session, series: settings.series)
             // The old backups now belong to the nodes that took over.
             if let problem = retirement.problem { throw StellarError(.failedPrecondition, problem) }
@@ -295,7 +324,8 @@ package final class BackupCoordinator: Sendable {
                     in: catalog,
                     series: settings.series,
                     now: now,
-                    retention: BackupRetention(counts: preferences.keep)
+                    retention: BackupRetention(counts: preferences.keep),
+                    needed: context.neededBackups
                 )
             }
         }
@@ -304,7 +334,7 @@ package final class BackupCoordinator: Sendable {
     private func readBack(part: Int, of count: Int, _ catalog: BackupCatalog, in session: BackupSession) async throws {
         do {
             if let backup = catalog.broken.last {
-                let advice = "make new backups in another location, with: sctl backups setup URL"
+                let advice = "make new backups in another location, with: \(Remedy("backups", "setup", "URL"))"
                 throw StellarError(.dataLoss, "a part of backup \(backup.id) was deleted from the storage; \(advice)")
             }
             try await session.repository.check(part: part, of: count, progress: session.step("Reading the stored data"))

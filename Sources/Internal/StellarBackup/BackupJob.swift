@@ -43,7 +43,7 @@ enum BackupJob: Sendable {
                 reason: "cannot back up the pushed images: \(reason)"
             )
         case .hostPath(let path):
-            let advice = "to leave it out, run: sctl backups setup --remove-host-path \(path)"
+            let advice = "to leave it out, run: \(Remedy("backups", "setup", "--remove-host-path", path))"
             return BackupFailure(
                 apps: [],
                 parts: ["host path \(path)"],
@@ -97,7 +97,7 @@ struct BackupWorker {
     ) async throws -> Value {
         let late = StellarError(
             .deadlineExceeded,
-            "the time limit of \(GoDuration.format(limit)) ran out; raise it with: sctl backups setup --time-limit DURATION"
+            "the time limit of \(GoDuration.format(limit)) ran out; raise it with: \(Remedy("backups", "setup", "--time-limit", "DURATION"))"
         )
         let remaining = limit - (context.clock.now - start)
         try Task.checkCancellation()
@@ -115,7 +115,10 @@ struct BackupWorker {
         for (node, group) in Dictionary(grouping: volumes, by: home).sorted(by: { $0.value[0] < $1.value[0] }) {
             do {
                 guard let node else {
-                    throw StellarError(.failedPrecondition, "it has no single primary (see: sctl volumes list)")
+                    throw StellarError(
+                        .failedPrecondition,
+                        "it has no single primary (see: \(Remedy("volumes", "list", group[0].app)))"
+                    )
                 }
                 result.volumes += try await perform(
                     SaveVolumes(backup: backup, volumes: group, excluded: plan.excluded),

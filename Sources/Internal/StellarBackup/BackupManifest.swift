@@ -8,9 +8,9 @@ struct BackupManifest: Sendable, Codable {
     var volumes: [SavedVolume] = []
     var dumps: [SavedDump] = []
     var images: [SavedImages] = []
-    /// The dumps whose data may also be in ``volumes``. They are kept apart, because version 0.4.0 would load them on top.
-    var spareDumps: [SavedDump]?
-    var hostPaths: [SavedHostPath]?
+    /// The dumps whose data may also be in ``volumes``. A restore loads one only if the service has since set `backup.replaces`.
+    var spareDumps: [SavedDump] = []
+    var hostPaths: [SavedHostPath] = []
 }
 
 /// A part of a backup that failed.

@@ -62,7 +62,7 @@ extension BackupPreferences {
             let path = NodePath(text)
             try require(
                 hostPaths.contains { $0 == path },
-                "\(quoted(text)) is not a host path of the backups (see: sctl backups list)"
+                "\(quoted(text)) is not a host path of the backups (see: \(Remedy("backups", "list")))"
             )
             hostPaths.removeAll { $0 == path }
         }

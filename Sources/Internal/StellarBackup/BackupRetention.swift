@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarAgent
 import StellarState
 
 /// Decides which backups to keep.
@@ -16,7 +17,9 @@ struct BackupRetention: Sendable {
     var counts = BackupPreferences().keep
 
     /// Returns the ids to keep. `backups` starts with the oldest.
-    func kept(of backups: [BackupCatalog.Backup], now: Int64) -> Set<String> {
+    ///
+    /// - Parameter needed: The ids that are kept at any age; see ``BackupContext/neededBackups``.
+    func kept(of backups: [BackupCatalog.Backup], now: Int64, needed: Set<String> = []) -> Set<String> {
         let whole = backups.filter { $0.scope == nil }
         // Partial backups never displace complete ones, nor the newest copy of any data that has been failing since.
         var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
@@ -30,7 +33,7 @@ struct BackupRetention: Sendable {
             let usable = own.filter { $0.apps.contains(app) && $0.time >= now - Self.agePerApp }
             kept.formUnion(usable.suffix(Self.countPerApp).map(\.id))
         }
-        return kept
+        return kept.union(backups.map(\.id).filter(needed.contains))
     }
 
     private func matchingRules(_ backups: [BackupCatalog.Backup]) -> Set<String> {
@@ -43,6 +46,11 @@ struct BackupRetention: Sendable {
         }
         return kept
     }
+}
+
+extension BackupContext {
+    /// The backups that `sctl rollback --with-data` would restore. An app names at most one, so deploys cannot pile them up.
+    var neededBackups: Set<String> { Set(reconciler.cache.current.apps.values.compactMap(\.deployBackup)) }
 }
 
 extension BackupCatalog.Backup {

@@ -65,7 +65,9 @@ struct BackupRun {
         backup.author = context.ownKey
         backup.scope = scope
         let plans = context.plans(of: scope)
-        if let scope, plans.isEmpty { throw StellarError(.notFound, "app \(quoted(scope)) not found (see: sctl ls)") }
+        if let scope, plans.isEmpty {
+            throw StellarError(.notFound, "app \(quoted(scope)) not found (see: \(Remedy("ls")))")
+        }
         state = try await ClusterState(of: context)
         apps = Set(plans.map(\.app))
         backup.omitted = plans.flatMap(\.plan.notCovered)
@@ -136,19 +138,19 @@ struct BackupRun {
         var manifest = BackupManifest(state: state)
         manifest.volumes = results.flatMap(\.volumes)
         manifest.dumps = results.flatMap(\.dumps)
-        manifest.spareDumps = results.flatMap(\.spareDumps).nonEmpty
+        manifest.spareDumps = results.flatMap(\.spareDumps)
         manifest.images = results.flatMap(\.images)
-        manifest.hostPaths = results.flatMap(\.hostPaths).nonEmpty
+        manifest.hostPaths = results.flatMap(\.hostPaths)
         var parts = manifest.images.map { (snapshot: $0.snapshot, size: $0.size) }
         for saved in manifest.volumes {
             parts.append((saved.snapshot, saved.size))
             backup.volumes[saved.status.volume] = saved.size
         }
-        for saved in manifest.dumps + (manifest.spareDumps ?? []) {
+        for saved in manifest.dumps + manifest.spareDumps {
             parts.append((saved.snapshot, saved.size))
             backup.dumps[saved.replica] = saved.size
         }
-        for saved in manifest.hostPaths ?? [] {
+        for saved in manifest.hostPaths {
             parts.append((saved.snapshot, saved.size))
             backup.hostPaths[saved.source] = saved.size
         }

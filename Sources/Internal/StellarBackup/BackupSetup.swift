@@ -64,7 +64,7 @@ extension BackupSession {
 extension BackupContext {
     func settings() throws -> BackupSettings {
         guard let settings = cluster.store.backupSettings else {
-            throw StellarError(.failedPrecondition, "backups are not set up; run: sctl backups setup URL")
+            throw StellarError(.failedPrecondition, "backups are not set up; run: \(Remedy("backups", "setup", "URL"))")
         }
         return settings
     }
@@ -107,10 +107,16 @@ extension BackupContext {
         let added = preferences.hostPaths.filter { !current.hostPaths.contains($0) }
         let available = await cluster.nodes().availableIDs
         for path in added where !available.contains(path.node) {
-            throw StellarError(.notFound, "there is no reachable node \(quoted(path.node)) (see: sctl cluster nodes)")
+            throw StellarError(
+                .notFound,
+                "there is no reachable node \(quoted(path.node)) (see: \(Remedy("cluster", "nodes")))"
+            )
         }
-        // Version 0.4.0 fails this test. It would delete backups by the default rules.
-        if let (node, error) = try await session(at: location).performEverywhere(TestOptions(hostPaths: added)).first {
+        if !added.isEmpty,
+            let (node, error) = try await session(at: location, for: .daemon).performEverywhere(
+                TestHostPaths(hostPaths: added)
+            ).first
+        {
             throw StellarError(error.code, "\(node) cannot use these options: \(error.message)")
         }
         return [Tables.backupPreferences.put(preferences, at: .only)]
@@ -144,7 +150,7 @@ extension BackupContext {
         _ settings: BackupSettings,
         isCurrent: Bool
     ) async throws -> (BackupCatalog, warnings: [String]) {
-        let (session, url) = (try session(at: settings.location), settings.location.url)
+        let (session, url) = (try session(at: settings.location, for: .daemon), settings.location.url)
         var id = try await session.repository.id()
         let catalog = id == nil ? BackupCatalog([]) : try await session.repository.catalog()
         let backups = catalog.backups
@@ -152,7 +158,8 @@ extension BackupContext {
         guard
             backups.isEmpty || isCurrent || backups.contains(where: { $0.series == settings.series || $0.id == origin })
         else {
-            let advice = "Choose another path, or restore them with: sctl cluster init USER@HOST --restore \(url)"
+            let advice =
+                "Choose another path, or restore them with: \(Remedy("cluster", "init", "USER@HOST", "--restore", url))"
             throw StellarError(.alreadyExists, "\(url) has the backups of another cluster. \(advice)")
         }
         if id == nil {

@@ -1,7 +1,7 @@
 package import FoundationEssentials
 package import StellarAPI
 import StellarCore
-import StellarState
+package import StellarState
 import SwiftProtobuf
 
 /// Work that must run on a particular node, because that node has the data.
@@ -27,7 +27,7 @@ extension BackupSession {
         }
         request.kind = Work.kind
         request.json = try JSONEncoder().encode(task)
-        let result = try await context.cluster.perform(request, on: node, report: report)
+        let result = try await context.cluster.perform(request, on: node, by: requester, report: report)
         return try JSONDecoder().decode(Work.Output.self, from: result)
     }
 }
@@ -35,19 +35,25 @@ extension BackupSession {
 extension BackupContext {
     static let tasks: [any BackupTask.Type] = [
         TestLocation.self, RemoveStaleLocks.self, SaveVolumes.self, SaveDump.self, SaveImages.self, RestoreData.self,
-        TestOptions.self, SaveHostPath.self,
+        TestHostPaths.self, SaveHostPath.self,
     ]
 
     /// Runs a task for another node, and returns its output as JSON.
-    package func perform(_ request: PeerBackupTask, report: @escaping BackupReporter) async throws -> Data {
-        if request.kind == Self.fitnessQuery { return try JSONEncoder().encode(await canCoordinate()) }
+    package func perform(
+        _ request: PeerBackupTask,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws -> Data {
         guard let type = Self.tasks.first(where: { $0.kind == request.kind }), request.json.count <= 2 << 20,
             let task = try? JSONDecoder().decode(type, from: request.json)
         else {
-            throw StellarError(.invalidArgument, "\(own) does not understand the request; run: sctl cluster upgrade")
+            throw StellarError(
+                .invalidArgument,
+                "\(own) does not understand the request; run: \(Remedy("cluster", "upgrade"))"
+            )
         }
         return try JSONEncoder().encode(
-            await task.run(in: session(at: BackupLocation(request.storage), report: report))
+            await task.run(in: session(at: BackupLocation(request.storage), for: requester, report: report))
         )
     }
 }

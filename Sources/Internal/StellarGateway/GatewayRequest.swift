@@ -39,7 +39,7 @@ struct GatewayRequest: Sendable {
             throw RPCError(
                 .permissionDenied,
                 "unknown host name \"\(name.prefix(100))\"; use the node's name or IP address, or publish the name "
-                    + "with: sctl dashboard --publish HOST"
+                    + "with: \(Remedy("dashboard", "--publish", "HOST"))"
             )
         }
         // The proxy has already terminated TLS for the published name.

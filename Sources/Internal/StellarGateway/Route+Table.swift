@@ -40,9 +40,6 @@ extension Route {
 
     private static let clusterRoutes: [Route] = [
         .json("GET", "/v1/nodes", summary: "Lists the nodes with their health.") { try await $0.health() },
-        .json("GET", "/v1/cluster/nodes", summary: "Lists the nodes, in the format of the original Stellar.") { call in
-            JSONNode(object: ["nodes": try await call.nodes()])
-        },
         .json("GET", "/v1/admission", summary: "Lists the hosts that are waiting to join. Requires the admin role.") {
             try await $0.waitingHosts()
         },
@@ -75,8 +72,13 @@ extension Route {
         .json(
             "POST",
             "/v1/apps/{name}/rollback",
-            summary: "Rolls an app back. Requires the deploy role.",
-            parameters: [.init(name: "version", summary: "A version's number or id. The default is the previous one.")]
+            summary: "Rolls an app back, unless its data may have been migrated. Requires the deploy role.",
+            parameters: [
+                .init(
+                    name: "version",
+                    summary: "A version's number or id. The default is the latest earlier one that worked."
+                )
+            ]
         ) { call in
             let request = ApplicationRollbackRequest.with {
                 $0.name = call["name"]

@@ -2,7 +2,7 @@ import Glibc
 
 /// Reads a rotated log from its oldest file to its newest, and then follows it while another process writes.
 package struct LogReader: ~Copyable {
-    /// The read size in bytes. Longer lines, which earlier releases wrote, are split into parts.
+    /// The read size in bytes. Longer lines are split into parts.
     private static let chunk = 64 << 10
     /// How many times to list the files again if the writer has just rotated them.
     private static let maximumTries = 8

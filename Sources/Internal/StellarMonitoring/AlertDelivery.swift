@@ -98,7 +98,9 @@ extension AlertReceiver {
             shown.append(String(decoding: line.utf8.prefix(room), as: UTF8.self))
             room -= line.utf8.count + 1
         }
-        let rest = lines.count > shown.count ? ["…and \(lines.count - shown.count) more. See: sctl alerts list"] : []
+        let rest =
+            lines.count > shown.count
+            ? ["…and \(lines.count - shown.count) more. See: \(Remedy("alerts", "list"))"] : []
         return (shown + rest + ["Sent by \(node)."]).joined(separator: "\n")
     }
 }

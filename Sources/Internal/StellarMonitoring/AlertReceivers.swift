@@ -75,7 +75,7 @@ package struct AlertReceivers: Sendable {
             subject: name,
             severity: .info,
             summary: "This is a test.",
-            hint: "sctl alerts list"
+            hint: "\(Remedy("alerts", "list"))"
         )
         let request = try receiver(named: name).request(for: .init(firing: [alert]), from: node)
         do { try await transport.send(request) } catch let error as StellarError {
@@ -85,7 +85,10 @@ package struct AlertReceivers: Sendable {
 
     private func receiver(named name: String) throws -> AlertReceiver {
         guard let receiver = store.get(name, from: Tables.alertReceivers) else {
-            throw StellarError(.notFound, "receiver \"\(name.prefix(100))\" not found; see: sctl alerts list")
+            throw StellarError(
+                .notFound,
+                "receiver \"\(name.prefix(100))\" not found; see: \(Remedy("alerts", "list"))"
+            )
         }
         return receiver
     }

@@ -32,8 +32,7 @@ actor AlertSender {
     static func isSender(among members: [NodeView], store: any StoreBackend) -> Bool {
         guard !store.isRehearsal else { return false }
         let candidates = members.filter { $0.status != .left && !store.contains($0.id, in: Tables.removedNodes) }
-        // Sending needs no disk. If a full node stepped back, a 0.4.0 node would not take over, and alerts would be lost.
-        return candidates.filter(\.isAvailable).ranked(for: "alerts", by: \.id).first?.isSelf == true
+        return candidates.ranked(for: "alerts").first?.isSelf == true
     }
 
     /// Forgets how long each alert has lasted, because this node is not watching them.

@@ -67,6 +67,11 @@ package struct AlertTracker: Sendable {
             switch alert.kind {
             case Alert.nodeDown: "\(Alert.partition)/cluster"
             case Alert.replicasMissing: "\(Alert.crashLoop)/\(alert.subject)"
+            case Alert.siteFailing:
+                sightings.values.first {
+                    $0.alert.app == alert.app && $0.alert.severity == .critical
+                        && [Alert.replicasMissing, Alert.crashLoop].contains($0.alert.kind)
+                }?.alert.id
             default: nil
             }
         return sightings[alert.id] != nil || successor.map { sightings[$0] != nil } ?? false

@@ -16,7 +16,7 @@ extension ClusterSnapshot {
     package var alerts: [Alert] {
         let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + diskAlerts + proxyAlerts
         let all =
-            ofNodes + memoryAlerts + services.compactMap(alert) + deployAlerts
+            ofNodes + memoryAlerts + services.compactMap(alert) + siteAlerts + deployAlerts
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
@@ -42,7 +42,7 @@ extension ClusterSnapshot {
                     subject: "cluster",
                     severity: .critical,
                     summary: summary,
-                    hint: "sctl cluster nodes"
+                    hint: "\(Remedy("cluster", "nodes"))"
                 )
             ]
         }
@@ -53,7 +53,7 @@ extension ClusterSnapshot {
                 subject: $0.name,
                 severity: .critical,
                 summary: "Node \($0.name) \(state).",
-                hint: "sctl cluster nodes"
+                hint: "\(Remedy("cluster", "nodes"))"
             )
         }
     }
@@ -65,7 +65,7 @@ extension ClusterSnapshot {
                 subject: $0.name,
                 severity: .critical,
                 summary: "Node \($0.name) \(StatusFault.runtime.explanation), so their state is unknown.",
-                hint: "sctl cluster health"
+                hint: "\(Remedy("cluster", "health"))"
             )
         }
     }
@@ -78,7 +78,7 @@ extension ClusterSnapshot {
                 subject: node.name,
                 severity: .warning,
                 summary: "The proxy on \(node.name) crashed and dropped its connections.",
-                hint: "sctl events"
+                hint: "\(Remedy("events"))"
             )
         }
     }
@@ -92,7 +92,7 @@ extension ClusterSnapshot {
                 subject: node.name,
                 severity: free < 3 ? .critical : .warning,
                 summary: "The disk of \(node.name) \(state).",
-                hint: "sctl cluster health --disk"
+                hint: "\(Remedy("cluster", "health", "--disk"))"
             )
         }
     }
@@ -112,6 +112,11 @@ extension ClusterSnapshot {
                 "\(service.name) keeps crashing."
             } else if isCutOff {
                 "\(node) can reach \(counts) of \(service.name)."
+            } else if ready + service.count(.unhealthy) == wanted {
+                "\(service.name) fails its health check: \(counts) healthy."
+                    + (service.spec.restartsUnhealthy
+                        ? ""
+                        : " To restart replicas that were healthy before, set restart_unhealthy (under x-stellar).")
             } else {
                 "\(service.name) \(state): \(counts) ready\(unknown == 0 ? "" : ", \(unknown) unknown")."
             }
@@ -120,9 +125,27 @@ extension ClusterSnapshot {
             subject: service.name,
             severity: isStarting ? .info : ready == 0 ? .critical : .warning,
             summary: summary,
-            hint: "sctl why \(service.name)",
+            hint: "\(Remedy("why", service.name))",
             app: service.app
         )
+    }
+
+    private var siteAlerts: [Alert] {
+        // A service without a ready replica has its own alert.
+        failingSites.filter { site in
+            !services.contains {
+                $0.app == site.app && $0.spec.isExposed && $0.desiredCount > 0 && $0.count(.ready) == 0
+            }
+        }.map { app, recentDeploy in
+            Alert(
+                kind: Alert.siteFailing,
+                subject: app,
+                severity: .critical,
+                summary: "Most visitors of \(app) get a server error." + (recentDeploy.map { " \($0)" } ?? ""),
+                hint: "\(Remedy("why", app))",
+                app: app
+            )
+        }
     }
 
     private var memoryAlerts: [Alert] {
@@ -135,7 +158,7 @@ extension ClusterSnapshot {
                 subject: name,
                 severity: .warning,
                 summary: "\(name) ran out of memory, and the kernel killed one of its processes.",
-                hint: "sctl why \(name)",
+                hint: "\(Remedy("why", name))",
                 app: String(name.prefix { $0 != "." })
             )
         }
@@ -155,29 +178,35 @@ extension ClusterSnapshot {
                 summary:
                     "\(app) was removed on \(node), but still exists. Another node changed the app later, without knowing about that. "
                     + "Remove it again, or deploy it to keep it.",
-                hint: "sctl history \(app)",
+                hint: "\(Remedy("history", app))",
                 app: app
             )
         }
     }
 
     private func alert(aboutLost revision: Revision) -> Alert {
-        let app = revision.app.name
+        let app = revision.release.app.name
         let exposed = exposedByLoss[app, default: []].joined(separator: ", ")
-        let ports = exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: sctl ports). "
+        let ports =
+            exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: \(Remedy("ports"))). "
         let advice = "\(ports)Deploy the version that you want."
-        return lossAlert(revision, action: "changed", advice: advice, hint: "sctl history \(app)")
+        return lossAlert(revision, action: "changed", advice: advice, hint: "\(Remedy("history", app))")
     }
 
     private func alert(aboutRemoved revision: Revision) -> Alert? {
         guard revision.time > now - Self.failureLifetime else { return nil }
         let advice = "Deploy it again if you still need it."
-        return lossAlert(revision, action: "removed", advice: advice, hint: "sctl events \(revision.app.name)")
+        return lossAlert(
+            revision,
+            action: "removed",
+            advice: advice,
+            hint: "\(Remedy("events", revision.release.app.name))"
+        )
     }
 
     /// - Parameter action: What the other node did to the app, in the past tense.
     private func lossAlert(_ revision: Revision, action: String, advice: String, hint: String) -> Alert {
-        let app = revision.app.name
+        let app = revision.release.app.name
         return Alert(
             kind: Alert.deployLost,
             subject: app,
@@ -191,14 +220,14 @@ extension ClusterSnapshot {
     }
 
     private func alert(_ deploy: FailedDeploy) -> Alert? {
-        guard deploy.time > now - Self.failureLifetime else { return nil }
-        let outcome = deploy.isPaused ? "its rollout is paused" : "was rolled back"
+        guard deploy.isStopped || deploy.time > now - Self.failureLifetime else { return nil }
+        let outcome = deploy.isStopped ? "was not rolled back" : "was rolled back"
         return Alert(
-            kind: Alert.deployFailed,
+            kind: deploy.isStopped ? Alert.deployStopped : Alert.deployFailed,
             subject: deploy.app,
             severity: .warning,
             summary: "The last deploy of \(deploy.app) failed and \(outcome).",
-            hint: "sctl why \(deploy.app)",
+            hint: "\(Remedy("why", deploy.app))",
             app: deploy.app
         )
     }
@@ -214,7 +243,7 @@ extension ClusterSnapshot {
             return alert(
                 Alert.jobMissed,
                 summary: "The job \(job.name) missed a scheduled run.",
-                hint: "sctl jobs list"
+                hint: "\(Remedy("jobs", "list"))"
             )
         }
         guard let last = job.runs.first(where: \.hasFinishedAt), last.state == JobRun.State.failed.rawValue,
@@ -223,7 +252,7 @@ extension ClusterSnapshot {
         return alert(
             Alert.jobFailed,
             summary: "The last run of the job \(job.name) failed.",
-            hint: "sctl jobs logs \(job.name)"
+            hint: "\(Remedy("jobs", "logs", job.name))"
         )
     }
 
@@ -231,7 +260,7 @@ extension ClusterSnapshot {
         volumes.compactMap { report, standby in
             let name = "\(report.volume)"
             func alert(_ kind: String, _ severity: Alert.Severity, summary: String) -> Alert {
-                let hint = "sctl volumes list \(name)"
+                let hint = "\(Remedy("volumes", "list", name))"
                 return Alert(
                     kind: kind,
                     subject: name,
@@ -263,7 +292,7 @@ extension ClusterSnapshot {
                 subject: "cluster",
                 severity: isCritical ? .critical : .warning,
                 summary: "\(problem) \(backups.summary(now: now))",
-                hint: "sctl backups list"
+                hint: "\(Remedy("backups", "list"))"
             )
         ]
     }
@@ -278,7 +307,7 @@ extension ClusterSnapshot {
                 subject: host,
                 severity: .critical,
                 summary: "\(host) has no certificate: \(reason).",
-                hint: "sctl cluster health"
+                hint: "\(Remedy("cluster", "health"))"
             )
         }
     }
@@ -295,7 +324,7 @@ extension ClusterSnapshot {
                 subject: host,
                 severity: days < 2 ? .critical : .warning,
                 summary: "The certificate of \(host) \(time).",
-                hint: "sctl proxy certs"
+                hint: "\(Remedy("proxy", "certs"))"
             )
         }
     }
@@ -307,7 +336,7 @@ extension ClusterSnapshot {
                 subject: $0,
                 severity: .warning,
                 summary: "Alerts cannot be delivered to \($0).",
-                hint: "sctl alerts list"
+                hint: "\(Remedy("alerts", "list"))"
             )
         }
     }
@@ -322,20 +351,25 @@ extension Alert {
     static let runtimeDown = "runtime_down"
     /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"
-    /// Warning. Some replicas of a service are not ready. Critical if none is ready, and info while they are only
+    /// Warning. Some replicas of a service are not ready, or fail their health check. Critical if none is ready, and info while they are only
     /// starting.
     static let replicasMissing = "replicas_missing"
-    /// Warning. A replica restarted 3 times in 10 minutes. Critical if no replica is ready. Clears after 5 minutes
-    /// without a restart.
+    /// Critical. For about a minute, most visits to an app have got a server error (5xx), on most of the pages visited, or on
+    /// a home page that used to work. Only the home page and pages that have worked before count, so scanners don't. Paths that
+    /// differ only in segments with digits are one page. Clears when visits succeed again.
+    static let siteFailing = "site_failing"
+    /// Warning. A replica crashed 3 times in 10 minutes, or keeps crashing within seconds. Critical if no replica is ready.
+    /// Clears after 5 minutes without a restart.
     static let crashLoop = "crash_loop"
     /// Warning. The kernel killed a process of a service or job for lack of memory. Clears after an hour without a kill.
     static let outOfMemory = "out_of_memory"
     /// Warning. A node's proxy exited unexpectedly or stopped responding. Clears after an hour without a crash.
     static let proxyCrashed = "proxy_crashed"
-    /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
-    /// deploy or after 24 hours.
+    /// Warning. A deploy failed, and was rolled back. Clears at the next deploy or rollback, or after 24 hours.
     static let deployFailed = "deploy_failed"
-    /// Warning. A deploy or rollback was displaced by a concurrent one or by a removal, for example during a network
+    /// Warning. A deploy or rollback failed, and stopped without going back. Clears at the next deploy or rollback.
+    static let deployStopped = "deploy_stopped"
+    /// Warning. A deploy, rollback or restore was displaced by a concurrent one or by a removal, for example during a network
     /// partition. Clears at the next deploy or rollback. If the app was removed, it also clears 24 hours after the deploy.
     static let deployLost = "deploy_lost"
     /// Warning. An app was removed, but a concurrent deploy has kept it. Clears at the next deploy, rollback or removal.

@@ -14,7 +14,7 @@ extension ClusterSnapshot {
             $0.effect = backups?.lastSuccess == nil || backups?.outcomes[.damage] != nil ? "lost" : "stale"
             $0.detail =
                 backups.map { [$0.problem(now: now), $0.summary(now: now)].compactMap(\.self).joined(separator: " ") }
-                ?? "Nightly backups are off. Turn them on with: sctl backups setup URL"
+                ?? "Nightly backups are off. Turn them on with: \(Remedy("backups", "setup", "URL"))"
         }
     }
 

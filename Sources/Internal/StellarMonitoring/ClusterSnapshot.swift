@@ -29,7 +29,9 @@ package struct ClusterSnapshot: Sendable {
             /// It exited successfully, and is not meant to restart.
             case completed
             case crashing
-            /// It failed or is unhealthy.
+            /// It runs, but fails its health check.
+            case unhealthy
+            /// It failed, or waits for a restart.
             case unavailable
             /// Its node is down, or cannot keep its status up to date.
             case unknown
@@ -57,8 +59,8 @@ package struct ClusterSnapshot: Sendable {
     /// A deploy that did not succeed, and is still the app's latest.
     struct FailedDeploy: Sendable {
         var app: String
-        /// Whether its rollout waits for the user. Otherwise it was rolled back.
-        var isPaused = false
+        /// Whether it has stopped. Otherwise it was rolled back.
+        var isStopped = false
         /// Seconds since 1970.
         var time: Int64
     }
@@ -72,6 +74,8 @@ package struct ClusterSnapshot: Sendable {
     package var services: [ServiceState] = []
     package var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
+    /// The apps whose visitors mostly get server errors, each with the sentence about a deploy that came just before.
+    var failingSites: [(app: String, recentDeploy: String?)] = []
     /// The newest version of each app that a concurrent command has displaced.
     var lostDeploys: [Revision] = []
     /// The newest version of each app that a concurrent command has deleted.
@@ -129,7 +133,7 @@ extension ClusterSnapshot {
         let reporting = up.subtracting(members.filter { $0.statusFault != nil }.map(\.id))
         let apps = cache.current.apps
         for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, reporting: reporting, store: store) }
-        for lost in lostDeploys.map(\.app) {
+        for lost in lostDeploys.map(\.release.app) {
             exposedByLoss[lost.name] = apps[lost.name]?.servicesExposed(unlike: lost, among: store.portNodes(members))
         }
         removedDeploys = AppHistory.lostToRemovals(in: store)
@@ -163,6 +167,9 @@ extension ClusterSnapshot {
                 if status?.hasCompleted == true, spec.isRestartedServer {
                     return ReplicaState(node: node, condition: .unavailable)
                 }
+                if !isCrashing, status?.state == .known(.restarting), status?.hasRecycled(as: spec) == true {
+                    return ReplicaState(node: node, condition: .ready)
+                }
                 return ReplicaState(node: node, condition: isCrashing ? .crashing : .init(status))
             }
             services.append(
@@ -175,18 +182,19 @@ extension ClusterSnapshot {
                 subject: "\(app).\(service.name)@\(digest.prefix(19))",
                 severity: .info,
                 summary: "\(app).\(service.name) can be updated: \(service.image) has a newer image.",
-                hint: "sctl deploy --pull \(service.name)",
+                hint: "\(Remedy("deploy", "--pull", service.name))",
                 app: app
             )
         }
         let history = AppHistory(of: app, in: store)
+        if let start = store.serverErrors(of: app, on: reporting)?.failingSince {
+            failingSites.append((app, history.recentDeploy(of: desired, before: start)))
+        }
         lostDeploys += history.lost(in: desired).prefix(1)
         lostRemovals[app] = AppRemoval.lost(in: desired, store: store).last?.origin
-        if let rollout = desired.rollout, rollout.state == .paused, !rollout.reason.isEmpty {
-            failedDeploys.append(FailedDeploy(app: app, isPaused: true, time: now))
-        } else if !desired.rollbackReason.isEmpty, !desired.isRollbackRequested {
+        if let ending = desired.failure?.ending {
             let time = history.revisions.first?.time ?? 0
-            failedDeploys.append(FailedDeploy(app: app, time: time))
+            failedDeploys.append(FailedDeploy(app: app, isStopped: ending == .stopped, time: time))
         }
     }
 }
@@ -195,11 +203,12 @@ extension ClusterSnapshot.ReplicaState.Condition {
     /// - Parameter status: nil if the replica's node has not reported it yet.
     init(_ status: ReplicaStatus?) {
         switch (status?.state, status?.health) {
-        case (.known(.running)?, .known(.unhealthy)?), (.known(.failed)?, _): self = .unavailable
+        case (.known(.running)?, .known(.unhealthy)?): self = .unhealthy
+        case (.known(.failed)?, _): self = .unavailable
         case (.known(.running)?, .known(.starting)?): self = .starting
         case (.known(.running)?, _): self = .ready
         case (.known(.stopped)?, _): self = .completed
-        default: self = status?.restartsInARow == nil ? .starting : .unavailable
+        default: self = status?.restartsInARow ?? 0 == 0 ? .starting : .unavailable
         }
     }
 }

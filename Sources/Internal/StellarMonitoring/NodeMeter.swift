@@ -28,6 +28,7 @@ package actor NodeMeter {
     /// The requests since the last sample, by app.
     private var recent: [String: RequestCounts] = [:]
     private var histories: [String: MetricHistory] = [:]
+    private var sites: [String: SiteHealth] = [:]
     private var crashLoops = CrashLoopDetector()
     /// Each replica's CPU time at the last sample, in nanoseconds.
     private var cpuTimes: [ContainerID: UInt64] = [:]
@@ -102,21 +103,17 @@ package actor NodeMeter {
     private func readLog() async -> Int {
         let routes = await proxy.routes
         let lines = log.readNewLines()
-        var byHost: [String: RequestCounts] = [:]
+        let apps = agent.cache.current.apps
+        var owners: [String: String?] = [:]
         for line in lines {
             let weight = weights.weight(of: line)
             guard weight > 0, let request = AccessLog.summary(of: line) else { continue }
-            byHost[request.host, default: RequestCounts()].add(
-                status: request.status,
-                seconds: request.seconds,
-                count: weight
-            )
-        }
-        let apps = agent.cache.current.apps
-        for (host, counts) in byHost {
-            guard let app = routes.app(serving: AccessLog.hostName(of: host)), apps[app] != nil else { continue }
-            totals[app, default: RequestCounts()].add(counts)
-            recent[app, default: RequestCounts()].add(counts)
+            let owner = owners[request.host] ?? routes.app(serving: AccessLog.hostName(of: request.host))
+            owners[request.host] = .some(owner)
+            guard let app = owner, apps.keys.contains(app) else { continue }
+            totals[app, default: RequestCounts()].add(status: request.status, seconds: request.seconds, count: weight)
+            recent[app, default: RequestCounts()].add(status: request.status, seconds: request.seconds, count: weight)
+            sites[app, default: SiteHealth()].add(path: request.path, status: request.status, count: weight)
         }
         return lines.count
     }
@@ -144,10 +141,41 @@ package actor NodeMeter {
         let now = clock.unixSeconds
         let apps = agent.cache.current.apps
         totals = totals.filter { apps[$0.key] != nil }
-        let crashing = crashLoops.update(statuses, now: now).map(\.description)
+        let crashing = crashLoops.update(statuses, now: now) {
+            apps[$0.app]?.release.app.service(named: $0.service)?.mayRecycle == true
+        }.map(\.description)
         // The next sample tries again.
         try? await agent.store.update(agent.node.id, in: Tables.crashLoops, to: crashing.isEmpty ? nil : crashing)
         try? await outOfMemory.update(replicas: Array(statuses.keys))
+        try? await reportServerErrors(now: now)
         return points
+    }
+
+    /// One line for each app whose site fails for this node's visitors, and one for each with fewer errors.
+    package var siteReports: (problems: [String], warnings: [String]) {
+        let own = (agent.store.get(agent.node.id, from: Tables.serverErrors) ?? [:]).sorted { $0.key < $1.key }
+        func line(_ app: String, _ counts: ServerErrors) -> String {
+            "\(counts.summary(of: app)) on this node (see: \(Remedy("why", app)))"
+        }
+        return (
+            own.filter { $0.value.failingSince != nil }.map(line),
+            own.filter { $0.value.failingSince == nil && $0.value.errors > 0 }.map(line)
+        )
+    }
+
+    /// Publishes the apps that have errors on any node, because their share depends on the requests of all nodes.
+    private func reportServerErrors(now: Int64) async throws {
+        let apps = agent.cache.current.apps
+        // Visitors of a stopped app get an error on purpose.
+        sites = sites.filter { apps[$0.key]?.services.contains { $0.isExposed && $0.replicas > 0 } == true }
+        let others = agent.store.rows(in: Tables.serverErrors).filter { $0.key != agent.node.id }.map(\.value)
+        var record: [String: ServerErrors] = [:]
+        for app in sites.keys {
+            let reports = others.compactMap { $0[app] }
+            let worksElsewhere = reports.contains { $0.failingSince == nil && $0.errors < $0.requests }
+            guard let own = sites[app]?.update(now: now, worksElsewhere: worksElsewhere) else { continue }
+            if own.hasErrors || own.requests > 0 && reports.contains(where: \.hasErrors) { record[app] = own }
+        }
+        try await agent.store.update(agent.node.id, in: Tables.serverErrors, to: record.nonEmpty)
     }
 }

@@ -71,31 +71,14 @@ struct AppFiles {
             .filter { used.remove($0.value.digest) == nil }.map(\.entry)
     }
 
-    /// The digests in the app's revision, rollouts, history, restore points and pending commands; nil if a record cannot be decoded.
+    /// The digests in the app's live releases and pending commands; nil if a record cannot be decoded.
     private var usedDigests: Set<String>? {
-        var digests: Set<String>? = []
-        func add<Key, Value>(_ table: Table<Key, Value>, where isOwn: (Key) -> Bool, specs: (Value) -> [App]) {
-            for key in store.keys(in: table) where isOwn(key) {
-                guard let value = store.get(key, from: table) else { return digests = nil }
-                digests?.formUnion(specs(value).flatMap(\.fileDigests))
-            }
+        guard var specs = store.liveReleases(of: app)?.flatMap(\.specs) else { return nil }
+        for key in store.keys(in: PendingCommand.table) where key.child == app {
+            guard let command = store.get(key, from: PendingCommand.table) else { return nil }
+            if let spec = command.spec(given: nil) { specs.append(spec) }
         }
-        add(Tables.apps, where: { $0 == app }, specs: \.specs)
-        add(Tables.confirmed, where: { $0 == app }, specs: \.specs)
-        add(Tables.rollouts, where: { $0.app == app }, specs: \.specs)
-        add(Tables.amendments, where: { $0.app == app }, specs: \.specs)
-        add(Tables.history, where: { $0.parent == app }, specs: { [$0.app] })
-        add(Tables.restorePoints, where: { $0.parent == app }, specs: { $0.definition?.specs ?? [] })
-        add(PendingCommand.table, where: { $0.child == app }, specs: { $0.command.newSpec.map { [$0] } ?? [] })
-        return digests
-    }
-}
-
-extension AppCommand {
-    /// The services that the command brings with it, as an app.
-    var newSpec: App? {
-        if case .addReplica(let id, let service, _) = self { return App(name: id.app, services: [service]) }
-        return spec(given: nil)
+        return Set(specs.flatMap(\.fileDigests))
     }
 }
 

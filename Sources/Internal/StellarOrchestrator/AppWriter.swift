@@ -13,42 +13,37 @@ struct AppWriter {
 
     let context: OrchestratorContext
 
-    /// Writes the result of a user's command as the app's new revision, and the choices that it makes.
-    ///
-    /// A command that does not name the whole app writes an amendment instead, unless it is known to be up to date.
+    /// Writes the result of a user's command, in the records that its ``AppCommand/Scope`` allows.
     ///
     /// - Parameter desired: the app's new state; nil deletes the app.
     /// - Parameter basis: the version that `desired` was computed from.
-    /// - Returns: the written revision; nil if the app has changed since `basis`.
+    /// - Returns: the records with the command; nil if the app has changed since `basis`.
     func write(
         _ desired: DesiredApp?,
         for command: AppCommand,
+        by requester: Requester,
         from commit: GitCommit? = nil,
         after basis: AppVersion?
     ) async throws -> AppRecords? {
         let name = command.app
-        let allowsChoices = FeatureLevel.hasLevelOne(among: await context.members())
-        var amends = allowsChoices && command.scope != .app && desired != nil
-        if amends { amends = await !context.witnesses.confirmUpToDate(name) }
         let (cache, records) = (context.cache.current, context.store.records(of: name))
         guard cache.versions[name] == basis else { return nil }
         let previous = cache.apps[name]
-        let amendment = amends ? records.flatMap { amendmentKey(for: command, after: $0, previous: previous) } : nil
         var desired = desired
         var changes: [StoreChange]
         if var next = desired {
-            var related =
-                recordPlacement(in: &next) + recordHistory(of: command, from: commit, in: &next, after: previous)
-            next.recreatedAfter = previous == nil ? records?.revision.stamp : previous?.recreatedAfter
-            next.choices = previous?.choices ?? storedChoices(of: name)
-            if allowsChoices, let previous { related += try recordChoices(of: command, in: &next, after: previous) }
-            next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
-            let state = amendment.map { Tables.amendments.put(next, at: $0) } ?? Tables.apps.put(next, at: name)
-            changes = [state] + related
+            if command.scope == .override, let previous, let records {
+                changes = recordOverrides(in: &next, by: requester, after: previous, records)
+            } else {
+                next.requester = requester.name
+                changes = recordState(&next, of: command, from: commit, after: previous, records)
+            }
             desired = next
         } else {
-            changes = [Tables.apps.delete(name)] + AppHistory.removal(of: name, in: context.store)
-            if allowsChoices, let previous, let records {
+            changes =
+                [Tables.apps.delete(name), Tables.confirmed.delete(name)]
+                + AppHistory.removal(of: name, in: context.store)
+            if let previous, let records {
                 changes += AppRemoval.record(previous, at: records.revision.stamp, in: context.store)
             }
         }
@@ -59,171 +54,157 @@ struct AppWriter {
         if let uses = previous?.hostPathUses(after: remembered), uses != remembered {
             changes.append(Tables.hostPaths.put(uses, at: name))
         }
-        if desired?.rollout == nil, amendment?.decidesVersion != false {
-            changes.append(Tables.confirmed.put(desired, at: name))
-        }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
-        logCommand(of: name, leadingTo: desired)
+        log(command.summary(given: previous), of: name, by: requester.name)
         logEvents(from: previous, to: desired)
-        // Return the revision just written. The cache may already hold a later command that arrived during the write.
-        guard amendment != nil, let records else { return AppRecords(revision: written[0], others: []) }
-        return AppRecords(revision: records.revision, others: [written[0]])
+        // Return what was just written. The cache may already hold a later command that arrived during the write.
+        guard command.scope != .version, desired != nil, let records else {
+            return AppRecords(revision: written[0], others: [])
+        }
+        let replaced = Set(written.map(\.key))
+        return AppRecords(
+            revision: records.revision,
+            others: written + records.entries.filter { !replaced.contains($0.key) }
+        )
     }
 
     /// Applies a command that needs no new images to the app's current state, and writes the result. Retries after a conflict.
     func commit(
-        _ command: AppCommand
+        _ request: ChangeRequest
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
-        let name = command.app
+        let (command, name) = (request.command, request.command.app)
         for _ in 0..<Self.maximumAttempts {
             let placement =
                 if case .delete = command { PlacementInput(nodes: []) } else {
                     await context.scheduler.input(for: name)
                 }
-            try CommandChecks(context: context).checkAccess(for: command)
             let cache = context.cache.current
-            let inputs = AppCommand.Inputs(
-                digests: [:],
-                placement: placement,
-                now: context.clock.unixSeconds,
-                isRestricted: false
-            )
-            let desired = try command.apply(to: cache.apps[name], with: inputs)
+            let desired = try CommandChecks(context: context).plan(request, from: cache.apps[name], placement).first
             // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
             // be removed.
             let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
-            if let records = try await write(desired, for: command, after: basis) {
+            if let records = try await write(desired, for: command, by: request.requester, after: basis) {
                 return (cache.apps[name], desired, records)
             }
         }
         throw AppError.tooManyConflicts(name)
     }
 
-    /// Returns nil if the app does not exist.
-    private func amendmentKey(
-        for command: AppCommand,
-        after records: AppRecords,
-        previous: DesiredApp?
-    ) -> AmendmentKey? {
-        guard let previous else { return nil }
-        return AmendmentKey(
-            after: records,
-            scope: command.scope,
-            hasRollout: previous.rollout != nil,
-            node: context.node.id,
-            stamp: records.nextStamp(at: context.clock.unixMilliseconds)
-        )
-    }
-
     // The `record` methods complete a command's new state, and return the writes that go with it.
 
-    private func recordPlacement(in next: inout DesiredApp) -> [StoreChange] {
-        next.placementVersions = placementVersions(of: next.app.name, replicas: next.assignment)
-        return claimNewVolumes(of: &next, isCommand: true)
+    private func recordOverrides(
+        in next: inout DesiredApp,
+        by requester: Requester,
+        after previous: DesiredApp,
+        _ records: AppRecords
+    ) -> [StoreChange] {
+        var changes = claimNewVolumes(of: &next, isCommand: true)
+        for (subject, var override) in next.overrides.sorted(by: { $0.key < $1.key })
+        where previous.overrides[subject] != override {
+            override.author = requester.name.nonEmpty
+            changes.append(Tables.overrides.put(OverrideRecord(override, in: next), at: NestedKey(next.name, subject)))
+        }
+        // The first replica of a service shows which image its tag names, and what that image needs.
+        if next.release != previous.release || next.imagePlatforms != previous.imagePlatforms {
+            next.placementVersions = placementVersions(of: next.name, replicas: next.assignment)
+            changes.append(Tables.rollouts.put(next, at: records.statusKey))
+        }
+        return changes
     }
 
-    private func recordHistory(
+    /// The first of the writes is the state itself.
+    private func recordState(
+        _ next: inout DesiredApp,
         of command: AppCommand,
         from commit: GitCommit?,
-        in next: inout DesiredApp,
-        after previous: DesiredApp?
+        after previous: DesiredApp?,
+        _ records: AppRecords?
     ) -> [StoreChange] {
-        next.requester = Requester.current.name
-        let history = AppHistory(of: command.app, in: context.store)
-        let choosesVersion = command.scope == .app || command.isRollback
-        let marks = history.inheritLineage(&next, from: previous, choosesVersion: choosesVersion)
+        let name = command.app
+        next.placementVersions = placementVersions(of: name, replicas: next.assignment)
+        // The overrides of a deleted app can outlast its tombstone.
+        let deleted =
+            records?.revision.stamp ?? context.store.entries(in: Tables.overrides, under: name).map(\.stamp).max()
+        next.recreatedAfter = previous == nil ? deleted : previous?.recreatedAfter
+        next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
+        var related = claimNewVolumes(of: &next, isCommand: true)
+
+        let history = AppHistory(of: name, in: context.store)
         let source: Revision.Source =
             switch command {
             case .deploy: .project(commit)
-            case .rollback(_, _, let number): .version(number)
-            case .restore, .rollout: .earlierState
+            case .rollback(let release): .version(release.id)
+            case .restore: .backup
             default: .currentVersion
             }
-        return marks
-            + history.record(
-                &next,
-                from: source,
-                replacing: previous,
-                node: context.node.id,
-                time: context.clock.unixSeconds
-            )
-    }
-
-    private func recordChoices(
-        of command: AppCommand,
-        in next: inout DesiredApp,
-        after previous: DesiredApp
-    ) throws -> [StoreChange] {
-        let secrets = next.hasSucceeded ? next.app.secretChanges(since: previous.rollbackTarget.app) : []
-        return record(try command.choices(in: previous) + secrets, in: &next)
-    }
-
-    private func logCommand(of name: String, leadingTo desired: DesiredApp?) {
-        let command = desired?.commandText ?? "delete"
-        context.events.add(
-            .command,
-            of: name,
-            "received command: \(command)",
-            fields: ["command": desired?.command ?? command, "user": Requester.current.name]
+        related += history.inheritLineage(&next, from: previous, choosesVersion: command.settlesConflicts)
+        related += history.record(
+            &next,
+            from: source,
+            replacing: previous,
+            node: context.node.id,
+            time: context.clock.unixSeconds
         )
+        if let previous, next.hasSucceeded {
+            related += recordSecrets(in: &next, since: previous.rollbackTarget ?? previous.release)
+        }
+        guard command.scope == .sequel, let records else {
+            let confirmation = next.rollout == nil ? [Tables.confirmed.put(next, at: name)] : []
+            return [Tables.apps.put(next, at: name)] + related + confirmation
+        }
+        let start = AppVersion.Write(stamp: context.nextStamp(of: name), origin: context.node.id)
+        return [Tables.rollouts.put(next, at: records.statusKey.continued(by: start))] + related
     }
 
-    /// The choices that are left over from a deleted app, which a new app of that name must ignore.
-    private func storedChoices(of name: String) -> [String: StoreStamp] {
-        context.store.rows(in: Tables.choices, under: name).reduce(into: [:]) { $0[$1.key.child] = $1.value.stamp }
-    }
-
-    /// Notes that `desired` includes these choices, and returns their store writes.
-    private func record(_ changes: [AppChoice.Change], in desired: inout DesiredApp) -> [StoreChange] {
-        let name = desired.app.name
-        guard !changes.isEmpty,
-            let stamp = context.store.records(of: name)?.nextStamp(at: context.clock.unixMilliseconds)
-        else { return [] }
-        desired.choices = changes.reduce(into: desired.choices ?? [:]) { $0[$1.subject] = stamp }
-        return changes.map {
-            Tables.choices.put(AppChoice($0, in: desired, stamp: stamp), at: NestedKey(name, $0.subject))
+    /// Makes an override of each secret that has another version than in `earlier`. Only a value that has worked becomes one.
+    private func recordSecrets(in desired: inout DesiredApp, since earlier: Release) -> [StoreChange] {
+        let (name, old) = (desired.name, earlier.app.secretVersions)
+        let stamp = desired.stamp(notBefore: context.nextStamp(of: name))
+        let changed = desired.release.app.secretVersions.sorted(by: <).filter { old[$0.key] ?? $0.value != $0.value }
+        return changed.map {
+            let override = Override(.secret(name: $0.key, version: $0.value), stamp: stamp)
+            desired.overrides[override.change.subject] = override
+            return Tables.overrides.put(
+                OverrideRecord(override, in: desired),
+                at: NestedKey(name, override.change.subject)
+            )
         }
     }
 
-    /// Writes a rollout status record: the next batch, a pause, a rollback or the final state. Does nothing if the app has
-    /// changed since version `basis`.
+    private func log(_ command: String, of name: String, by user: String) {
+        let text = user.isEmpty ? command : "\(command) by \(user)"
+        context.events.add(.command, of: name, "received command: \(text)", fields: ["command": command, "user": user])
+    }
+
+    /// Writes a rollout status record: the next batch, another phase or the final state. Does nothing if the app has changed
+    /// since version `basis`.
     ///
     /// - Parameter isWatched: whether a user is waiting for the rollout. An outcome shown to a user is recorded as final.
     func writeStatus(_ desired: DesiredApp, after basis: AppVersion, isWatched: Bool) async throws {
-        let name = desired.app.name
-        var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
-        if isWatched, desired.rollout?.state != .running { rank = .reported }
-        let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
-        let succeeded = rank == .reported && desired.hasSucceeded ? context.store.records(of: name) : nil
-        let secrets = await secretChoices(of: desired, succeeding: succeeded)
+        let name = desired.name
+        guard var key = context.store.records(of: name)?.statusKey else { return }
+        let rank: RolloutStatusKey.Rank =
+            isWatched && desired.rollout == nil ? .reported : desired.hasSucceeded ? .succeeded : .provisional
+        key.rank = max(key.rank, rank)
         let previous = context.cache.current.apps[name]
         var desired = desired
-        var changes = claimNewVolumes(of: &desired, isCommand: false) + record(secrets, in: &desired)
+        var changes = claimNewVolumes(of: &desired, isCommand: false)
+        if isWatched, desired.hasSucceeded, let replaced = previous?.rollbackTarget {
+            changes += recordSecrets(in: &desired, since: replaced)
+        }
         changes.append(Tables.rollouts.put(desired, at: key))
-        if let succeeded, succeeded.amendment?.decidesVersion != false {
+        if key.rank == .reported, desired.hasSucceeded, key.sequel == nil {
             changes.append(Tables.confirmed.put(desired, at: name))
         }
-        if let previous, previous.rollbackReason.isEmpty != desired.rollbackReason.isEmpty {
-            // A rollback begins, or is undone.
-            let deploy = previous.rollbackReason.isEmpty ? previous : desired
-            changes += AppHistory(of: name, in: context.store).mark(deploy, failure: desired.rollbackReason)
-        } else if let rollout = desired.rollout, rollout.isFirstDeploy, !rollout.reason.isEmpty {
-            changes += AppHistory(of: name, in: context.store).mark(desired, failure: rollout.reason)
+        if let previous, previous.rollout?.phase.failure == nil, previous.lastFailure == nil,
+            let failure = desired.rollout?.phase.failure ?? desired.lastFailure,
+            previous.release.id != previous.rollbackTarget?.id
+        {
+            changes += AppHistory(of: name, in: context.store).mark(previous.release, failure: failure.reason)
         }
         guard try await write(changes, of: name, after: basis) != nil else { return }
         logEvents(from: previous, to: desired)
-        if previous?.rollout != nil, desired.rollout == nil, desired.rollbackReason.isEmpty { logSuccess(of: name) }
-    }
-
-    /// The choices of the secrets that a rollout has changed.
-    ///
-    /// - Parameter records: the rollout's records; nil unless it has just succeeded.
-    private func secretChoices(of desired: DesiredApp, succeeding records: AppRecords?) async -> [AppChoice.Change] {
-        guard let records, desired.rollbackReason.isEmpty, !desired.app.secretVersions.isEmpty,
-            let changes = records.replacedSpec.map(desired.app.secretChanges), !changes.isEmpty,
-            FeatureLevel.hasLevelOne(among: await context.members())
-        else { return [] }
-        return changes
+        if previous?.rollout != nil, desired.hasSucceeded { logSuccess(of: name) }
     }
 
     /// Logs that a rollout, or a deploy that needed none, has succeeded.
@@ -278,7 +259,7 @@ struct AppWriter {
     ) async throws -> [StoreEntry]? {
         defer { context.cache.refresh(name) }
         guard context.store.records(of: name)?.version == basis else { return nil }
-        return try await context.store.write(changes)
+        return changes.isEmpty ? [] : try await context.store.write(changes)
     }
 
     /// Logs the replica moves and rollout state changes between `previous` and `desired`, for `sctl events`.
@@ -301,35 +282,19 @@ struct AppWriter {
                 fields: ["from": from, "to": node]
             )
         }
-        guard let before = previous.rollout, before != desired.rollout else { return }
-        let startsRollback = desired.rollbackReason != previous.rollbackReason && !desired.rollbackReason.isEmpty
-        if startsRollback {
+        let before = previous.rollout?.phase.failure ?? previous.lastFailure
+        guard let failure = desired.rollout?.phase.failure ?? desired.lastFailure else { return }
+        if failure.ending != before?.ending {
+            let stops = failure.ending == .stopped
             events.add(
-                .rollbackStarted,
+                stops ? .rolloutStopped : .rollbackStarted,
                 of: name,
-                "is rolling back to the previous version: \(desired.rollbackReason)",
-                fields: ["reason": desired.rollbackReason]
+                (stops ? "has stopped its rollout: " : "is rolling back to the previous version: ") + failure.reason,
+                fields: ["reason": failure.reason]
             )
         }
-        if desired.rollout == nil, !desired.rollbackReason.isEmpty {
+        if failure.ending == .rolledBack, previous.rollout != nil, desired.rollout == nil {
             events.add(.rollbackFinished, of: name, "was rolled back")
-        } else if !startsRollback, let rollout = desired.rollout, rollout.state != before.state {
-            events.add(
-                rollout.state == .paused ? .rolloutPaused : .rolloutResumed,
-                of: name,
-                "rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")",
-                fields: ["reason": rollout.reason]
-            )
-        }
-    }
-}
-
-extension App {
-    /// A choice for each secret that has another version than in `earlier`.
-    fileprivate func secretChanges(since earlier: App) -> [AppChoice.Change] {
-        let old = earlier.secretVersions
-        return secretVersions.sorted(by: <).filter { old[$0.key] ?? $0.value != $0.value }.map {
-            .secret(name: $0.key, version: $0.value)
         }
     }
 }

@@ -14,11 +14,12 @@ struct Dispatcher {
         _ plan: AppPlan,
         on nodes: Set<String>,
         _ occasion: Occasion,
+        by requester: Requester,
         _ progress: @escaping ProgressHandler
     ) async -> AppOutcome {
         let replicas = Dictionary(uniqueKeysWithValues: nodes.map { ($0, plan.slots(on: $0)) })
         return await call(replicas, progress) { _, agent, progress in
-            try await agent.apply(records, occasion, progress)
+            try await agent.apply(records, occasion, by: requester, progress)
         } ifUnreachable: { id, node in
             guard plan.steps.contains(where: { $0.action == .remove && $0.slot.id == id && $0.node == node.id }) else {
                 return SlotProgress(id: id, node: node.id, state: .waiting, message: node.waitingMessage)

@@ -1,6 +1,7 @@
 package import Logging
 package import StellarCore
 package import StellarState
+import StellarStore
 package import StellarSystem
 import Synchronization
 
@@ -13,7 +14,6 @@ package final class Orchestrator: Sendable {
     package let commands: CommandRunner
     package let secrets: SecretCommands
     package let restarts: ReplicaRestarter
-    package let volumes: VolumeCommands
     package let maintenance: NodeMaintenance
     let rescheduler: Rescheduler
     private let rollouts: RolloutController
@@ -25,10 +25,13 @@ package final class Orchestrator: Sendable {
         commands = CommandRunner(context: context, rollouts: rollouts)
         secrets = SecretCommands(context: context)
         restarts = ReplicaRestarter(context: context)
-        volumes = VolumeCommands(context: context)
         standby = StandbyController(context: context)
         maintenance = NodeMaintenance(context: context)
         rescheduler = Rescheduler(context: context)
+    }
+
+    package func volumes(for requester: Requester) -> VolumeCommands {
+        VolumeCommands(context: context, requester: requester)
     }
 
     /// Current failures to update standby volume copies, one line each, for `sctl cluster health`.
@@ -37,12 +40,12 @@ package final class Orchestrator: Sendable {
     /// Runs the controllers until cancelled.
     package func run() async {
         // Sync with another node before starting the controllers. If this node's disk was restored from a backup, the store
-        // may list commands and rollouts that finished long ago, and they must not run again.
+        // may list rollouts that finished long ago, and they must not run again.
         await context.store.waitForExchange(within: Self.exchangeTimeout, clock: context.clock) { [context] in
             context.store.machines.contains { $0 != context.node.id }
         }
         await withDiscardingTaskGroup { group in
-            group.addTask { await self.commands.resumePending() }
+            group.addTask { await self.commands.pending.run() }
             group.addTask { await self.rollouts.run() }
             group.addTask { await self.rescheduler.run() }
             group.addTask { await self.standby.run() }
@@ -96,6 +99,7 @@ package struct PortConflict: Sendable, Hashable {
 package final class OrchestratorContext: Sendable {
     package let node: Node
     package let cache: LiveAppCache
+    package let policy: PrivilegePolicy
     let agent: any LocalAppNode
     let environment: any OrchestratorEnvironment
     /// The queue in which commands run, so that a command finishes even if its client disconnects.
@@ -112,6 +116,7 @@ package final class OrchestratorContext: Sendable {
     package init(
         node: Node,
         cache: LiveAppCache,
+        policy: PrivilegePolicy,
         agent: any LocalAppNode,
         environment: any OrchestratorEnvironment,
         jobs: JobQueue,
@@ -122,6 +127,7 @@ package final class OrchestratorContext: Sendable {
     ) {
         self.node = node
         self.cache = cache
+        self.policy = policy
         self.agent = agent
         self.environment = environment
         self.jobs = jobs
@@ -139,6 +145,12 @@ package final class OrchestratorContext: Sendable {
 
     package func nodes() async -> [NodeView] { await environment.nodes() }
 
+    /// See ``AppRecords/nextStamp(at:)``.
+    func nextStamp(of app: String) -> StoreStamp {
+        store.records(of: app)?.nextStamp(at: clock.unixMilliseconds)
+            ?? StoreStamp(milliseconds: UInt64(clamping: clock.unixMilliseconds))
+    }
+
     func members() async -> [NodeView] { store.members(given: await nodes()) }
 
     /// The warning for a command on a node that cannot reach most of the cluster; nil if it can.
@@ -148,7 +160,7 @@ package final class OrchestratorContext: Sendable {
         guard reached * 2 <= members.count else { return nil }
         return
             "\(node.id) can reach only \(reached) of \(members.count) nodes. The others get its changes later, "
-            + "and may have made changes of their own (see: sctl cluster nodes)"
+            + "and may have made changes of their own (see: \(Remedy("cluster", "nodes")))"
     }
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }

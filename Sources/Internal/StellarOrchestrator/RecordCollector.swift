@@ -6,7 +6,8 @@ import StellarSystem
 /// Deletes the records of an app that a later command has made obsolete, and unused files.
 ///
 /// Writes can arrive in any order. A node that received the deletion before the later command would briefly go back to an older
-/// state. So the node that ran the command deletes the records, and only after every node has that command.
+/// state. So the node that ran the command deletes the records, and only after every node has that command. A dead node is not
+/// waited for with the rollouts that began after its death, or these would pile up until it is removed.
 struct RecordCollector {
     /// How long the collector waits before each run. The delay batches the writes of a deploy, and spaces out retries.
     private static let delay = Duration.seconds(15)
@@ -29,7 +30,7 @@ struct RecordCollector {
         let feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.history),
-            store.changes(in: Tables.amendments), store.changes(in: Tables.choices), store.changes(in: Tables.removals),
+            store.changes(in: Tables.overrides), store.changes(in: Tables.removals),
         ]
         let files = FileCollector()
         await controller.run(on: feeds) {
@@ -58,11 +59,26 @@ struct RecordCollector {
     private func collect() async throws -> Bool {
         let store = context.store
         let obsolete = ObsoleteRecords(in: store)
-        guard !obsolete.entries.isEmpty else { return !obsolete.awaitsWrites }
-        guard await allNodesHaveWrites(upTo: obsolete.command) else { return false }
-        let unchanged = obsolete.entries.filter { store.entry($0.key.bucket, $0.key.key) == $0 }
+        guard !obsolete.entries.isEmpty else { return true }
+        let states = await store.waitConverged(obsolete.command, within: Self.confirmationTimeout)
+        let behind = Set(states.filter { $0.state != .reached }.map(\.node))
+        let absences = await context.nodes().filter { behind.contains($0.id) && !$0.isAlive }.map(\.lastSeen)
+        guard absences.count == behind.count else { return false }
+        let lastSeen = absences.min().map { context.clock.unixSeconds - $0.components.seconds }
+        // An override is the only record of its command, so make sure that its app has not been deployed again.
+        var uncertain: Set<String> = []
+        for app in Set(obsolete.entries.compactMap { Tables.overrides.key(of: $0)?.parent }).sorted()
+        where await !context.witnesses.confirmUpToDate(app) || store.contains(app, in: Tables.apps) {
+            uncertain.insert(app)
+        }
+        let unchanged = obsolete.entries.filter { entry in
+            if let app = Tables.overrides.key(of: entry)?.parent, uncertain.contains(app) { return false }
+            let isUnknown = lastSeen.map { Tables.rollouts.key(of: entry)?.revision.time ?? 0 > $0 } ?? true
+            return isUnknown && store.entry(entry.key.bucket, entry.key.key) == entry
+        }
+        guard !unchanged.isEmpty else { return behind.isEmpty && uncertain.isEmpty }
         try await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy)
-        return !obsolete.awaitsWrites
+        return behind.isEmpty && uncertain.isEmpty
     }
 
     private func allNodesHaveWrites(upTo stamp: StoreStamp) async -> Bool {
@@ -103,9 +119,9 @@ struct RecordCollector {
     /// network partition may have marked the same revision as failed.
     private func correctHistory() async throws {
         let cache = context.cache.current
-        for (name, desired) in cache.apps where desired.rollout == nil && desired.rollbackReason.isEmpty {
+        for (name, desired) in cache.apps where desired.hasSucceeded && desired.release.stop == nil {
             guard cache.versions[name]?.status?.origin == context.node.id else { continue }
-            let changes = AppHistory(of: name, in: context.store).mark(desired, failure: "")
+            let changes = AppHistory(of: name, in: context.store).mark(desired.release, failure: "")
             if !changes.isEmpty { try await context.store.write(changes) }
         }
     }
@@ -117,22 +133,23 @@ struct ObsoleteRecords: Sendable, Hashable {
     /// The stamp of the latest command that made ``entries`` obsolete. Every node must have received this node's writes up
     /// to this stamp before the entries are deleted.
     var command = StoreStamp.zero
-    /// Whether more records may turn out to be obsolete once the writes of another node have arrived.
-    var awaitsWrites = false
 }
 
 extension ObsoleteRecords {
     init(in store: some StoreBackend) {
         for entry in store.entries(in: Tables.rollouts) {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
-            add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
-        }
-        for entry in store.entries(in: Tables.amendments) {
-            guard let key = Tables.amendments.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.revision, in: store) { _ in true }
+            // Without a deploy, the changes of a secret would pile up.
+            guard let records = key.sequel == nil ? nil : store.records(of: key.app), let status = records.status,
+                status.origin == store.node, key.revision == records.statusKey.revision,
+                key.command < records.version.command
+            else { continue }
+            entries.append(entry)
+            command = max(command, status.stamp)
         }
-        for entry in store.entries(in: Tables.choices) {
-            guard let key = Tables.choices.key(of: entry) else { continue }
+        for entry in store.entries(in: Tables.overrides) {
+            guard let key = Tables.overrides.key(of: entry) else { continue }
             add(entry, of: key.parent, writtenAfter: .init(stamp: .zero, origin: ""), in: store) { $0.value == nil }
         }
         // Collect the confirmed-state records of deleted apps. Such a record is left behind if a rollout finishes on one
@@ -160,8 +177,6 @@ extension ObsoleteRecords {
         in store: some StoreBackend,
         isReplacedBy: (StoreEntry) -> Bool
     ) {
-        // Ask first, because the command may arrive between two reads.
-        let hasArrived = store.hasWrites(of: earlier.origin, upTo: earlier.stamp)
         guard let revision = store.entry(app, in: Tables.apps) else {
             // The app's tombstone has been purged, so the node that deleted the app is unknown. The node that wrote the
             // obsolete record deletes it instead.
@@ -169,19 +184,7 @@ extension ObsoleteRecords {
             return
         }
         let current = AppVersion.Write(revision)
-        guard revision.origin == store.node, earlier != current, isReplacedBy(revision) else { return }
-        if earlier > current {
-            // The command is a valid amendment, a void one, or has not arrived yet. A node may have overwritten its amendment.
-            let isValid = store.entries(in: Tables.amendments, prefix: app + "/").contains {
-                $0.origin == earlier.origin && $0.stamp >= earlier.stamp
-                    && Tables.amendments.key(of: $0)?.revision ?? current >= current
-            }
-            guard !isValid else { return }
-            guard hasArrived else {
-                awaitsWrites = true
-                return
-            }
-        }
+        guard revision.origin == store.node, earlier < current, isReplacedBy(revision) else { return }
         entries.append(entry)
         command = max(command, revision.stamp)
     }

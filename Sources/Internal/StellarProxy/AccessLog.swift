@@ -109,7 +109,9 @@ package final class AccessLog {
     /// Reads only the fields that metrics need. This runs for every request, so it searches the line instead of parsing it.
     ///
     /// A client cannot forge a match: inside a JSON string, every quote has a backslash before it.
-    package static func summary(of line: ArraySlice<UInt8>) -> (host: String, status: Int, seconds: Double)? {
+    package static func summary(
+        of line: ArraySlice<UInt8>
+    ) -> (host: String, path: String, status: Int, seconds: Double)? {
         line.withUnsafeBytes { bytes in
             var offset = 0
             // Caddy writes these fields in this order.
@@ -126,12 +128,16 @@ package final class AccessLog {
                 let text = bytes[offset...].prefix(300).prefix { $0 != UInt8(ascii: end) && $0 != UInt8(ascii: "}") }
                 return String(decoding: UnsafeRawBufferPointer(rebasing: text), as: UTF8.self)
             }
-            guard let host = value(after: #","host":""#, until: "\""),
+            guard let host = value(after: #","host":""#, until: "\"") else { return nil }
+            // A sample has no path.
+            let hasPath = !line.starts(with: RequestWeights.samplePrefix)
+            let uri = hasPath ? value(after: #","uri":""#, until: "\"") : ""
+            guard let uri,
                 let seconds = value(after: #","duration":"#, until: ",").flatMap({ Double($0) }),
                 let status = value(after: #","status":"#, until: ",").flatMap({ Int($0) }),
                 (0..<1e9).contains(seconds), (0..<1000).contains(status)
             else { return nil }
-            return (host, status, seconds)
+            return (host, String(decoding: uri.utf8.prefix { $0 != UInt8(ascii: "?") }, as: UTF8.self), status, seconds)
         }
     }
 
@@ -148,7 +154,7 @@ package final class AccessLog {
 package struct RequestWeights: Sendable {
     /// Two samples can be adjacent without any dropped entry, because a reload restarts Caddy's count.
     private static let shortestRun = 3
-    private static let samplePrefix = Array(#"{"\#(AccessLog.sampleKey)":"#.utf8)
+    fileprivate static let samplePrefix = Array(#"{"\#(AccessLog.sampleKey)":"#.utf8)
 
     /// The number of samples since the last entry, for errors and for other requests.
     private var runs = (errors: 0, others: 0)

@@ -103,7 +103,7 @@ package actor NodePorts {
             for (_, forward) in table.forwards(on: node.id, all: all, own: own) {
                 if !present.contains(forward.port), let program = holder(forward.port) {
                     taken[forward.port] =
-                        "it is in use by \(program); \(ClusterListener.advice(forPortHeldBy: program))"
+                        "it is in use by \(program.withoutRemedies); \(ClusterListener.advice(forPortHeldBy: program))"
                 } else {
                     wanted.append(forward)
                 }

@@ -320,7 +320,7 @@ package actor NodeProxy {
             throw StellarError(
                 .alreadyExists,
                 "\(conflict), which the published dashboard needs; "
-                    + "serve the app under its own host name with x-ports, or run: sctl dashboard --unpublish"
+                    + "serve the app under its own host name with x-ports, or run: \(Remedy("dashboard", "--unpublish"))"
             )
         }
         guard app.hasHost else { return }
@@ -360,7 +360,7 @@ package actor NodeProxy {
         table.checkedVersion = caddy.version
         try settings.authority.copyRoots(to: process.dataDirectory)
         // Validation opens no ports.
-        let base = configuration(version: caddy.version, ports: .init(names: 1, pages: 1))
+        let base = configuration(version: caddy.version, pagesPort: 1)
         return await table.checked.checking(routes, base: base, caddy: caddy, storage: process.storage, newest: newest)
     }
 
@@ -394,20 +394,6 @@ package actor NodeProxy {
         if let text { try await certificates.shared.added.check(text, for: host, by: runner.installedCaddy()) }
         try await certificates.shared.setAdded(text, for: host)
         await update()
-    }
-
-    /// Retries everything that failed, and reloads the configuration even if it has not changed.
-    ///
-    /// - Throws: `StellarError`. Caddy then keeps its previous configuration.
-    package func reload() async throws {
-        state.backoff = CaddyBackoff()
-        await checkAgain()
-        await keepRunning()
-        await loadIfNew(always: true)
-        if let failure = state.failure { throw StellarError(.failedPrecondition, failure) }
-        if let reason = state.refused?.reason { throw StellarError(.failedPrecondition, reason) }
-        await certificates.shared.retry()
-        await certificates.order(for: routes, status: status)
     }
 
     // MARK: In-flight requests
@@ -446,17 +432,8 @@ package actor NodeProxy {
     /// Starts Caddy if it is not running, and stops it when no app needs it.
     private func keepRunning() async {
         guard !isStarting else { return }
-        guard !routes.routes.isEmpty else {
-            if !isStopped {
-                exiting = process.running ?? exiting
-                process.stop()
-            }
-            runner.sockets.release()
-            isStopped = true
-            table.files = ProxyFiles(process: process)
-            state = CaddyState()
-            return
-        }
+        // A reload that ended after the stop would record its configuration for a Caddy that is gone.
+        guard !routes.routes.isEmpty else { return await loadLock.withLock { self.stopIfUnused() } }
         isStopped = false
         isStarting = true
         defer { isStarting = false }
@@ -485,12 +462,25 @@ package actor NodeProxy {
         }
     }
 
+    private func stopIfUnused() {
+        guard routes.routes.isEmpty, !isStarting else { return }
+        if !isStopped {
+            exiting = process.running ?? exiting
+            process.stop()
+        }
+        runner.sockets.release()
+        isStopped = true
+        table.files = ProxyFiles(process: process)
+        state = CaddyState()
+    }
+
     /// Holds the running Caddy's sockets, or stops that Caddy if it needs other ones.
     private func keepSockets() async {
-        guard let caddy = process.running, let version = process.startedVersion, let ports = try? process.ports() else {
+        guard let caddy = process.running, let version = process.startedVersion, let port = try? process.pagesPort()
+        else {
             return
         }
-        let wanted = configuration(version: version, ports: ports)
+        let wanted = configuration(version: version, pagesPort: port)
         guard process.hasSockets(of: wanted) else {
             return await stop(caddy, reason: "it is restarting with new sockets")
         }
@@ -503,9 +493,9 @@ package actor NodeProxy {
         let isNew = process.running == nil
         if isNew {
             let caddy = try await runner.installedCaddy()
-            let ports = try process.ports()
+            let port = try process.pagesPort()
             let sockets = try await runner.prepareStart(
-                with: configuration(version: caddy.version, ports: ports),
+                with: configuration(version: caddy.version, pagesPort: port),
                 after: exiting
             )
             // Fetch the other nodes' certificates and orders first.
@@ -516,7 +506,7 @@ package actor NodeProxy {
             await certificates.plan(for: routes)
             try process.start(
                 caddy,
-                configuration: configuration(version: caddy.version, ports: ports),
+                configuration: configuration(version: caddy.version, pagesPort: port),
                 sockets: sockets
             )
         } else {
@@ -564,15 +554,15 @@ package actor NodeProxy {
     package func configuration() async throws -> CaddyConfiguration {
         let version = try await runner.installedCaddy().version
         try process.prepare()
-        return configuration(version: version, ports: try process.ports())
+        return configuration(version: version, pagesPort: try process.pagesPort())
     }
 
-    private func configuration(version: CaddyVersion, ports: CaddyConfiguration.Ports) -> CaddyConfiguration {
+    private func configuration(version: CaddyVersion, pagesPort: UInt16) -> CaddyConfiguration {
         CaddyConfiguration(
             version: version,
             httpPort: settings.httpPort,
             httpsPort: settings.httpsPort,
-            ports: ports,
+            pagesPort: pagesPort,
             trustedProxies: settings.trustedProxies,
             authority: settings.authority,
             apps: table.checked.apps,
@@ -583,7 +573,7 @@ package actor NodeProxy {
     /// Whether Caddy has the configuration that it should have.
     private func hasConfiguration() throws -> Bool {
         guard let version = process.startedVersion else { return false }
-        return try configuration(version: version, ports: process.ports()).text
+        return try configuration(version: version, pagesPort: process.pagesPort()).text
             == ProcFile.read(process.configurationFile)
     }
 
@@ -619,7 +609,7 @@ package actor NodeProxy {
         let caddy = try await runner.installedCaddy()
         // Caddy orders these certificates as it loads, so it must already know which orders are other nodes'.
         if !table.checked.apps.isolation.preloadedHosts.isEmpty { await certificates.plan(for: routes) }
-        var configuration = configuration(version: version, ports: try process.ports())
+        var configuration = configuration(version: version, pagesPort: try process.pagesPort())
         configuration.evictedHosts = hosts
         try await caddy.load(configuration)
         state.accepted(configuration.apps)

@@ -142,11 +142,11 @@ package struct URLCheck: Sendable {
                     return .status(head.status)
                 }
                 let type = error.dropFirst(CaddyPages.statusPrefix.count).prefix(40)
-                response = .proxyError(status: head.status, type: String(type))
+                response = .proxyError(status: head.status, type: type.withoutRemedies)
             } catch let error as HTTPFailure where error.kind == .timeout {
                 return .timedOut
             } catch {
-                response = .failed("\(error)")
+                response = .failed("\(error)".withoutRemedies)
             }
             guard cluster.clock.now < end, (try? await cluster.clock.sleep(for: Self.retryInterval)) != nil else {
                 return response

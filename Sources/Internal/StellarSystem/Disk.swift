@@ -31,15 +31,10 @@ package enum Disk {
     }
 
     /// Throws if a key file is world-readable.
-    ///
-    /// - Parameter option: The flag or setting that specified the file, for the error message.
-    package static func requireSecret(_ path: String, option: String? = nil) throws(StartError) {
+    package static func requireSecret(_ path: String) throws(StartError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
-        throw StartError(
-            "\(option.map { "\($0): " } ?? "")\(path) is readable by all users; run: chmod 600 \(path)",
-            status: .badConfiguration
-        )
+        throw StartError("\(path) is readable by all users; run: chmod 600 \(path)", status: .badConfiguration)
     }
 
     /// Returns the last bytes of a file, or an empty array if the file does not exist.

@@ -11,26 +11,7 @@ package enum LoopbackSocket {
     /// - Returns: The descriptor, which the caller must close, or -errno.
     package static func open(_ type: __socket_type, host: UInt8 = 1, port: inout UInt16) -> Int32 {
         let descriptor = socket(AF_INET, Int32(type.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        return descriptor >= 0 ? bound(descriptor, host: host, port: &port) : -errno
-    }
-
-    /// Opens a UDP socket on 127.0.0.1 that takes over the port from an earlier server; see ``PortHandover``.
-    ///
-    /// - Returns: The descriptor, which the caller must close, or -errno.
-    package static func takeOver(port: UInt16) -> Int32 {
-        let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return -errno }
-        var port = port
-        var result = descriptor
-        _ = PortHandover.takeOver(descriptor, for: .proxyNames) {
-            result = bound(descriptor, host: 1, port: &port)
-            return result >= 0
-        }
-        return result
-    }
-
-    /// - Returns: The descriptor, or -errno after closing it.
-    private static func bound(_ descriptor: Int32, host: UInt8, port: inout UInt16) -> Int32 {
         var address = address(host, port)
         var length = socklen_t(MemoryLayout<sockaddr_in>.size)
         let isBound = withUnsafeMutablePointer(to: &address) { pointer in

@@ -10,36 +10,24 @@ package enum PortHandover {
     /// The signal that announces a successor. Its default action is to do nothing.
     package static let signal = SIGURG
 
-    /// The servers of a process. Each holds one port.
-    package enum Server {
-        case containerNames, proxyNames
-    }
-
     // A signal handler may neither lock nor allocate.
-    private static let containerSocket = Atomic<Int32>(-1)
-    private static let proxySocket = Atomic<Int32>(-1)
+    private static let serverSocket = Atomic<Int32>(-1)
 
     /// Binds a socket, and directs all new datagrams to it. The previous server can still answer those in its queue.
     ///
     /// - Parameter bind: Binds the socket, and returns whether that succeeded.
-    package static func takeOver(_ descriptor: Int32, for server: Server, bind: () -> Bool) -> Bool {
+    package static func takeOver(_ descriptor: Int32, bind: () -> Bool) -> Bool {
         setShared(true, on: descriptor)
         guard bind() else { return false }
         // If the kernel refuses, both sockets get datagrams.
         _ = CStellar_prefer_second_socket(descriptor)
         setShared(false, on: descriptor)
-        switch server {
-        case .containerNames: containerSocket.store(descriptor, ordering: .relaxed)
-        case .proxyNames: proxySocket.store(descriptor, ordering: .relaxed)
-        }
-        Glibc.signal(signal) { _ in PortHandover.shareAll() }
+        serverSocket.store(descriptor, ordering: .relaxed)
+        Glibc.signal(signal) { _ in PortHandover.share() }
         return true
     }
 
-    private static func shareAll() {
-        setShared(true, on: containerSocket.load(ordering: .relaxed))
-        setShared(true, on: proxySocket.load(ordering: .relaxed))
-    }
+    private static func share() { setShared(true, on: serverSocket.load(ordering: .relaxed)) }
 
     private static func setShared(_ isShared: Bool, on descriptor: Int32) {
         var value: Int32 = isShared ? 1 : 0

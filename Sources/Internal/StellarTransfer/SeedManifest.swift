@@ -18,7 +18,7 @@ package struct SeedManifest: Sendable, Hashable {
         package var mode: UInt16
         /// Whether the owner is the user who deploys. That user's ID differs from machine to machine.
         package var isOwn = true
-        /// Whether Git tracks the file. Version 0.4.0 did not record that.
+        /// Whether Git tracks the file.
         package var isTracked = false
         package var uid: UInt32 = 0
         package var gid: UInt32 = 0

@@ -50,7 +50,7 @@ extension ComposeProject {
         let running = users.compactMap { deployed?.service(named: $0.name) }.compactMap { ImageReference($0.image) }
         // The registry's image may be older than the code that was built here.
         guard !running.contains(where: \.isPushed) else { return false }
-        // Version 0.4.0 lacks this method.
+        // If the lookup fails, the image is built.
         let found = (try? await lookups.image(named: image)) ?? .init()
         return !found.pushed && (found.inRegistry || running.contains { $0.unpinned == ImageReference(image) })
     }
@@ -69,17 +69,13 @@ extension ComposeProject {
 }
 
 extension App {
-    /// The directories in which version 0.4.0 did not create the source of a writable mount, but later versions do.
-    private static let formerSystemPaths = ["/etc", "/run", "/var/run"]
-
-    /// Keeps the deployed mounts of host paths that differ only in not creating their source, as after a deploy with version
-    /// 0.4.0 or a move from Docker. Their paths exist, so the change would replace the replicas for nothing.
+    /// Keeps the deployed read-only mounts of host paths that differ only in not creating their source, as after a move from
+    /// Docker. Their paths exist, so the change would replace the replicas for nothing.
     mutating func keepHostMounts(of deployed: App) {
         for (number, service) in services.enumerated() {
             let old = deployed.service(named: service.name)?.mounts ?? []
-            // For other writable mounts, the setting also affects placement.
-            for (index, var mount) in service.mounts.enumerated()
-            where mount.isReadOnly || Self.formerSystemPaths.contains(where: mount.source.isPath(atOrBelow:)) {
+            // For a writable mount, the setting also affects placement.
+            for (index, var mount) in service.mounts.enumerated() where mount.isReadOnly {
                 mount.createsSource = false
                 if old.contains(mount) { services[number].mounts[index] = mount }
             }

@@ -32,6 +32,7 @@ public enum DeployEvent: Sendable, Hashable, Codable {
         public var reason: String?
         /// The last lines of output of a failed replica, oldest first.
         public var log: [String]
+        package var restingState: String?
 
         fileprivate init(_ progress: ApplicationCreateProgress, of id: ContainerID, state known: ReplicaState) {
             service = "\(id.app).\(id.service)"
@@ -41,6 +42,7 @@ public enum DeployEvent: Sendable, Hashable, Codable {
             version = ReplicaVersion(rawValue: progress.version)
             reason = progress.message.nonEmpty
             log = progress.log
+            restingState = progress.restingState.nonEmpty
         }
 
         /// Creates a value, as for a test.
@@ -170,17 +172,24 @@ public struct DeployResult: Sendable, Hashable, Codable {
 public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomStringConvertible {
     /// The state in which a change has left its app.
     public enum Outcome: String, Sendable, Codable {
-        /// The change failed, and was not rolled back. A first deploy has nothing to roll back to.
+        /// The change failed, and was neither rolled back nor stopped.
         case failed
         /// The previous version was restored.
         case rolledBack = "rolled_back"
-        /// The rolling update waits to be resumed or rolled back.
-        case paused
+        /// The new version failed, and was not rolled back. Some services may run it, and others the previous version.
+        case stopped
         /// The change is saved, and continues when a node is back.
         case waitingForNode = "waiting_for_node"
         /// A newer command replaced this one before it had finished.
         case superseded
+
+        init(_ outcome: ApplicationResult.Outcome) {
+            self = ApplicationResult.outcomes.first { $0.value == outcome }?.key ?? .failed
+        }
     }
+
+    /// The commands that the error recommends.
+    public var remedies: [Remedy] { cause.remedies }
 
     /// A replica or service that failed.
     public struct Failure: Sendable, Hashable, Codable {
@@ -213,7 +222,7 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
     public var errorDescription: String? { description }
 
     init(_ result: ApplicationResult, cause: StellarError) {
-        outcome = ApplicationResult.outcomes.first { $0.value == result.outcome }?.key ?? .failed
+        outcome = Outcome(result.outcome)
         failures = result.failures.map { Failure(name: $0.name, node: $0.node.nonEmpty, reason: $0.reason) }
         self.result = DeployResult(result)
         self.cause = cause
@@ -230,7 +239,7 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
 
 extension ApplicationResult {
     fileprivate static let outcomes: [DeployError.Outcome: Outcome] = [
-        .failed: .failed, .rolledBack: .rolledBack, .paused: .paused, .waitingForNode: .waitingForNode,
+        .failed: .failed, .rolledBack: .rolledBack, .stopped: .stopped, .waitingForNode: .waitingForNode,
         .superseded: .superseded,
     ]
 

@@ -44,7 +44,7 @@ struct DeployFollower<Time: Clock<Duration>> {
         while true {
             do {
                 let status = try await client.status(of: app)
-                if status.state == .updating {
+                if status.state == .updating, !status.isWaitingForNode {
                     try await clock.sleep(for: period)
                     deadline = clock.now.advanced(by: patience)
                     continue
@@ -57,7 +57,9 @@ struct DeployFollower<Time: Clock<Duration>> {
         }
     }
 
-    /// Judges an app that is not updating. Returns nil without evidence, as on a node that never received the version.
+    /// Judges an app whose update has ended or waits for a node.
+    ///
+    /// Returns nil without evidence, as on a node that never received the version.
     private func outcome(
         of version: AppRevision,
         given status: AppStatus,
@@ -68,29 +70,32 @@ struct DeployFollower<Time: Clock<Duration>> {
         }
         var result = DeployResult(app: app, version: Int(status.source.message.version))
         func failure(_ outcome: DeployError.Outcome, _ text: String) -> DeployError {
-            let message = "version \(version.number) of \(app) \(text) (see: sctl why \(app))"
-            var error = DeployError(outcome: outcome, result: result, cause: StellarError(.aborted, message))
-            // The status does not say which replica failed.
-            if outcome == .rolledBack || outcome == .paused, let reason = status.rollbackReason ?? status.rolloutReason
-            {
-                error.failures = [.init(name: app, reason: reason)]
-            }
-            return error
+            let message = "version \(version.number) of \(app) \(text) (see: \(Remedy("why", app)))"
+            return DeployError(outcome: outcome, result: result, cause: StellarError(.aborted, message))
         }
         guard entry == history.first else { throw failure(.superseded, "was superseded by a newer one") }
         // A history entry can arrive before the state that it describes.
         guard result.version == version.number || entry.failure != nil else { return nil }
-        if status.state == .paused {
-            let isWaiting = status.rolloutReason?.contains(FailureText.noReachableReplica) == true
-            throw failure(isWaiting ? .waitingForNode : .paused, "is paused: \(status.rolloutReason ?? status.summary)")
+        if let ending = status.failure {
+            // A rollback that has not finished can still fail.
+            guard status.state != .updating else { return nil }
+            let text = ending.outcome == .rolledBack ? "was rolled back" : "failed, and was not rolled back"
+            var error = failure(ending.outcome, "\(text): \(ending.reason)")
+            // The status does not say which replica failed.
+            error.failures = [.init(name: app, reason: ending.reason)]
+            throw error
         }
-        if let reason = status.rollbackReason { throw failure(.rolledBack, "was rolled back: \(reason)") }
+        if status.isWaitingForNode, entry.failure == nil {
+            throw failure(.waitingForNode, "is saved, and the deploy continues when a node is back")
+        }
         let reachable = status.replicas.filter { $0.state != nil }
         let lacksService = Set(reachable.map(\.id.service)) != Set(status.replicas.map(\.id.service))
         guard entry.failure == nil, !lacksService, reachable.allSatisfy({ $0.isReady || $0.state == .stopped }) else {
             return nil
         }
-        result.warnings = ["the results of the URL checks were lost with the connection (see: sctl why \(app))"]
+        result.warnings = [
+            "the deploy's warnings and URL checks were lost with the connection (see: \(Remedy("why", app)))"
+        ]
         return result
     }
 }

@@ -35,7 +35,7 @@ public struct DeployOptions: Sendable {
     public var recreates = false
     /// Whether the deploy starts its services if they are stopped.
     public var startsStopped = false
-    /// Numbers of replicas that take the place of the project's, by service.
+    /// Numbers of replicas that replace the project's and any earlier scaling, by service.
     public var replicas: [String: Int] = [:]
     /// The kinds of risk that need no question.
     public var acceptedRisks: Set<DeployRisk.Kind> = []

@@ -1,7 +1,7 @@
 package import StellarAPI
 import StellarCore
 
-/// The result of a dry run: the replicas and settings that a deploy, scale or delete would change, and the risks.
+/// The result of a dry run: the replicas and settings that a deploy, rollback, scale or delete would change, and the risks.
 public struct DeployPlan: Sendable, Hashable, Codable {
     /// What happens to a replica, job or step.
     public enum Action: String, Sendable, Codable {
@@ -86,8 +86,10 @@ public struct DeployPlan: Sendable, Hashable, Codable {
     public var changes: [Change]
     /// The risks, including those that have been accepted.
     public var risks: [DeployRisk]
-    /// Warnings about the images, such as a tag that has moved.
+    /// Warnings, such as a tag that has moved, or an earlier scale or stop that remains in effect.
     public var warnings: [String]
+    /// For a rollback: a sentence that says which data a newer version may have migrated; nil if there is no such risk.
+    public var migrationRisk: String?
     /// The questions that would make the deploy fail. The plan leaves out the files that they are about.
     public var questions: [DeployQuestion]
     /// The images that the deploy would build. Their services may change even if the plan ``isEmpty``.
@@ -101,6 +103,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
         risks += plan.publicPorts.map { DeployRisk(kind: .publicPort, subject: $0.name, message: $0.message) }
         risks += plan.closedPorts.map { DeployRisk(kind: .closedPort, subject: $0.name, message: $0.message) }
         warnings = plan.warnings
+        migrationRisk = plan.migrationRisk.nonEmpty
         questions = []
     }
 

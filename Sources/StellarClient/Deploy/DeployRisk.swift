@@ -109,7 +109,7 @@ extension DeployRisk {
 
     private static func removals(from old: App, in new: App, volumes: [VolumeID]) -> [Self] {
         let removed = old.services.filter { new.service(named: $0.name) == nil }
-        guard removed.count < old.services.count else {
+        guard removed.isEmpty || removed.count < old.services.count else {
             let names = removed.map(\.name).joined(separator: ", ")
             let advice = "If this is another project, give it its own name with -p or \"name\""
             return [
@@ -121,8 +121,10 @@ extension DeployRisk {
             ]
         }
         return removed.compactMap { service in
-            let own = volumes.filter {
-                $0.replica?.service == service.name || old.services(using: $0).contains(service)
+            let own = volumes.filter { id in
+                let isTakenOver = new.services(using: id).contains { old.service(named: $0.name) == nil }
+                return !isTakenOver
+                    && (id.replica?.service == service.name || old.services(using: id).contains(service))
             }
             let place =
                 own.first { id in !service.volumes.contains { $0.name == id.name && $0.readOnly } }.map {

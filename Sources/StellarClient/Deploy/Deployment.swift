@@ -17,6 +17,7 @@ public struct Deployment: Sendable {
     var lookups: DeployLookups
     private var answers: DeployQuestions
     private var selection: ServiceSelection
+    private let statedReplicas: [String]
     private var commit: GitCommit?
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
@@ -57,6 +58,7 @@ public struct Deployment: Sendable {
         lookups = DeployLookups(client: client, app: spec.app.name)
         answers = DeployQuestions(options: options, progress: progress)
         selection = try ServiceSelection(options, in: spec.app, composeName: project?.document.composeName)
+        statedReplicas = selection.statedReplicas(including: project?.servicesWithEditedReplicas ?? spec.app.services)
         guard UInt32(exactly: options.expectedVersion ?? 0) != nil else {
             throw StellarError(.invalidArgument, "the expected version must be a number from the app's history, or 0")
         }
@@ -88,18 +90,10 @@ public struct Deployment: Sendable {
         let hasContent = project.map(ProjectContent.isNeeded) == true
         let isCompared =
             !options.isOriginalCreate || hasContent || !spec.app.seededVolumes.isEmpty || options.expectedVersion != nil
-            || options.backsUp == true || selection.services != nil || options.recreates
+            || selection.services != nil || options.recreates
         let current = isCompared ? try await lookups.currentApp() : nil
         let deployed = current?.definition.decodedSpec
         try checkVersion(of: current)
-        guard options.backsUp != true || current?.version != 0 else {
-            let advice = "run sctl cluster upgrade, or make the backup yourself: sctl backups run"
-            throw StellarError(.failedPrecondition, "this node cannot back up an app before a deploy; \(advice)")
-        }
-        guard selection.services == nil || current?.version != 0 else {
-            let advice = "deploy all of them, try again later, or run: sctl cluster upgrade"
-            throw StellarError(.failedPrecondition, "this node cannot deploy single services of \(name) yet; \(advice)")
-        }
         if let deployed, project?.document.composeName != nil { spec.app.keepHostMounts(of: deployed) }
         selection.apply(to: &spec, over: deployed)
         if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
@@ -123,34 +117,29 @@ public struct Deployment: Sendable {
         dockerImport?.volumes = imported
         try await compareSeeds(with: deployed, adopting: imported)
         if let deployed, !options.isOriginalCreate {
-            try await confirmPrivileges(since: deployed, isOldNode: current?.version == 0)
+            try await confirmPrivileges(since: deployed)
         } else if !options.isOriginalCreate {
             try await confirmPrivilegesOfNewApp()
         }
     }
 
-    /// Finds a conflict before any question is asked. The node checks again when it deploys, unless it runs version 0.4.0.
+    /// Finds a conflict before any question is asked. The node checks again when it deploys.
     private func checkVersion(of current: ApplicationApp?) throws {
-        guard let expected = options.expectedVersion else { return }
-        guard current?.version != 0 else {
-            throw StellarError(
-                .aborted,
-                "the node cannot tell the version of \(name); try again, or run: sctl cluster upgrade"
-            )
-        }
+        // The node reports version 0 for an app whose history it has not received yet.
+        guard let expected = options.expectedVersion, current?.version != 0 else { return }
         guard Int(current?.version ?? 0) != expected else { return }
         let state = current.map { "is at version \($0.version)" } ?? "does not exist"
         let wanted = expected == 0 ? "a new app" : "version \(expected)"
         let advice =
             current == nil
-            ? "to create it, expect version 0" : "look at the changes (sctl history \(name)), and try again"
+            ? "to create it, expect version 0" : "look at the changes (\(Remedy("history", name))), and try again"
         throw StellarError(.aborted, "\(name) \(state), but this deploy expects \(wanted); \(advice)")
     }
 
-    private mutating func confirmPrivileges(since old: App, isOldNode: Bool) async throws {
+    private mutating func confirmPrivileges(since old: App) async throws {
         var gained = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: []) }
         // Only the node knows which host directories it allows, and which ports are its own.
-        if !isOldNode, !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
+        if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
             gained = try await check().newPrivileges
             isChecked = true
         }
@@ -278,9 +267,7 @@ public struct Deployment: Sendable {
     private func check() async throws -> ApplicationPlanResponse {
         var plan = ApplicationPlanRequest()
         plan.create = request
-        plan.emptySecrets = plan.create.secrets.filter {
-            String(decoding: $0.value, as: UTF8.self).allSatisfy(\.isWhitespace)
-        }.keys.sorted()
+        plan.emptySecrets = plan.create.secrets.filter { Secret.isBlank($0.value) }.keys.sorted()
         plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
         plan.beforeImport = isBeforeImport
         return try await client.query { try await $0.application.plan(plan) }
@@ -294,6 +281,7 @@ public struct Deployment: Sendable {
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
         request.pull = selection.pulls
         request.onlyServices = selection.services?.sorted() ?? []
+        request.statedReplicas = statedReplicas
         request.startStopped = options.startsStopped
         request.commit = commit?.description ?? ""
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an

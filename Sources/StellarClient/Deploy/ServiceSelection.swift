@@ -43,6 +43,13 @@ struct ServiceSelection: Sendable {
 
     fileprivate func includes(_ service: Service) -> Bool { services?.contains(service.name) ?? true }
 
+    /// The selected services whose numbers of replicas replace any earlier scaling, sorted by name.
+    ///
+    /// - Parameter setInCode: The services whose numbers do not come from a file.
+    func statedReplicas(including setInCode: [Service]) -> [String] {
+        Set(setInCode.filter { includes($0) && !$0.isGlobal }.map(\.name) + replicas.map(\.service)).sorted()
+    }
+
     /// The builds of the selected services' images, and of their base images.
     ///
     /// - Parameter builds: All builds, with each base image before its users.

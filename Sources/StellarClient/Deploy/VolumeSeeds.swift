@@ -230,7 +230,7 @@ struct VolumeSeeds: Sendable {
         case .overwrite:
             seed.action = .overwrite
             await prompts.warn(
-                "overwriting these files. To get them back within a week: sctl volumes export \(seed.id) --replaced > files.tar"
+                "overwriting these files. To get them back within a week: \(Remedy("volumes", "export", seed.id, "--replaced")) > files.tar"
             )
         }
     }
@@ -305,7 +305,7 @@ struct VolumeSeeds: Sendable {
             .aborted,
             "this would send some of the changed binary files in \(seed.source), but not all. They may be a database, "
                 + "which that would corrupt. Deploy with --on-conflict skip, "
-                + "or first replace the conflicting local files with the cluster's (see: sctl cp)"
+                + "or first replace the conflicting local files with the cluster's (see: \(Remedy("cp")))"
         )
     }
 
@@ -457,7 +457,7 @@ extension LocalSeed {
 
 extension APIClient {
     /// - Parameter deployed: The seed that the deployed app names.
-    /// - Throws: `RPCError` with Unavailable if the volume's node is down or has not been upgraded.
+    /// - Throws: `RPCError` with Unavailable if the volume's node is down.
     func seedBase(of volume: VolumeID, deployed: String) async throws -> SeedBase {
         var request = VolumeSeedRequest()
         request.start.name = "\(volume)"
@@ -468,16 +468,11 @@ extension APIClient {
             var state: VolumeSeedState?
             var bytes: [UInt8] = []
             for try await response in call.responses {
-                guard !response.needsManifest, bytes.count <= SeedManifest.maximumSize else { break }
+                guard bytes.count <= SeedManifest.maximumSize else { break }
                 if response.hasState { state = response.state }
                 bytes += response.manifest
             }
-            guard let state else {
-                throw RPCError(
-                    .unavailable,
-                    "the node of volume \(volume) is older than this client; run: sctl cluster upgrade"
-                )
-            }
+            guard let state else { throw RPCError(.unavailable, "the node of volume \(volume) did not describe it") }
             var base = SeedBase()
             base.manifest = SeedManifest(encoded: bytes)
             base.isWritten = state.written

@@ -1,6 +1,5 @@
 import StellarAPI
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 
 /// An image that has been pushed to the cluster.
@@ -89,15 +88,9 @@ extension ClusterClient {
         }
     }
 
-    /// Returns the app's pushed images, or nil if the node refuses the call. Nodes of version 0.4.0 always do.
-    package func versions(of name: String, for app: String?) async throws -> PushedVersions? {
+    /// Returns the app's pushed images.
+    package func versions(of name: String, for app: String?) async throws -> PushedVersions {
         let start = ImagesPushStart.with { ($0.name, $0.app) = (name, app ?? "") }
-        return try await query { api in
-            do {
-                return PushedVersions(try await api.images.versions(start).versions)
-            } catch let error as RPCError where [.unimplemented, .permissionDenied].contains(error.code) {
-                return nil
-            }
-        }
+        return PushedVersions(try await query { try await $0.images.versions(start) }.versions)
     }
 }

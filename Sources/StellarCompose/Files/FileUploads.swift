@@ -65,7 +65,7 @@ private struct TreeReader {
         static func overLimit(_ text: String) -> Self {
             Self(
                 message: "\(text), the limit for deployed files; put the files into the image, or use a volume and "
-                    + "fill it with `sctl volumes import`"
+                    + "fill it with \(Remedy("volumes", "import"))"
             )
         }
 

@@ -42,12 +42,6 @@ extension ServiceTranslator {
                 "can publish ports 80 and 443 only while no app uses Stellar's proxy. For a website, use x-ports: [HOST:PORT/https]"
             )
         }
-        if isUDP, (first...last).contains(ClusterListener.olderWireGuardPort) {
-            diagnostics.require(
-                port,
-                "some clusters use port \(ClusterListener.olderWireGuardPort)/udp for their own tunnel; check with sctl deploy --dry-run"
-            )
-        }
         guard
             let (number, listener) = ClusterListener.defaultPorts(isUDP: isUDP).first(where: {
                 (first...last).contains($0.number)

@@ -119,7 +119,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "healthcheck",
             as: .translated { $0.healthCheck($1) },
-            "a replica that stops being healthy is restarted"
+            "decides traffic, startup order and the outcome of a deploy"
         ),
         ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `on-failure`"),
         ComposeKey("stop_grace_period", as: sameName),
@@ -138,10 +138,14 @@ package struct ComposeKey: Sendable {
             as: field("placement_preference.node_ids", \.asStrings),
             "the nodes that may run the service"
         ),
+        ComposeKey(
+            "expose",
+            as: elsewhere,
+            "marks a server, which is updated without a gap; other services can reach all ports anyway"
+        ),
         ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
 
         ComposeKey("cpu_count", "cpu_percent", as: .ignored, "Docker applies them only on Windows"),
-        ComposeKey("expose", as: .ignored, "services on the same network can already reach all ports"),
         ComposeKey("attach", "develop", "exclude_from_hc", "isolation", as: .ignored),
         ComposeKey("annotations", as: .warned, "the runtime gets no annotations; use `labels` for metadata"),
         ComposeKey("pull_refresh_after", as: .warned, "use `pull_policy: always` or `sctl deploy --pull`"),

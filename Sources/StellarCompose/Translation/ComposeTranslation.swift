@@ -205,6 +205,7 @@ struct ProjectTranslator {
             let service = index.flatMap { services.indices.contains($0) ? services[$0] : nil }
             let isExplained = earlier.contains { $0.severity == .error && $0.path.hasPrefix(service?.path ?? "") }
             let missing = ["is missing", "is empty", "the name is empty"]
+            // why: only hides a repeated error
             if isExplained, missing.contains(where: { error.message.hasPrefix($0) }) { return nil }
             let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
             guard let service else { return Diagnostic(.error, error.path, at: offset, error.message) }

@@ -10,17 +10,20 @@ struct DockerTool {
 
     /// A name matches any part of an image's path.
     private static let known: [(names: [String], replacement: String, canBeLeftOut: Bool)] = [
-        (["watchtower", "diun", "wud", "whats-up-docker", "ouroboros"], "update images with sctl deploy --pull", true),
-        (["portainer", "dockge", "yacht"], "use sctl dashboard", true),
-        (["dozzle"], "use sctl logs or sctl dashboard", true),
+        (
+            ["watchtower", "diun", "wud", "whats-up-docker", "ouroboros"],
+            "update images with \(Remedy("deploy", "--pull"))", true
+        ),
+        (["portainer", "dockge", "yacht"], "use \(Remedy("dashboard"))", true),
+        (["dozzle"], "use \(Remedy("logs")) or \(Remedy("dashboard"))", true),
         (["autoheal", "deunhealth"], "let Stellar restart unhealthy replicas, which it does by default", true),
-        (["cadvisor"], "use sctl top, or scrape the nodes' metrics (sctl metrics --help)", true),
-        (["docker-gc", "docker-gc-cron"], "use sctl images prune", true),
+        (["cadvisor"], "use \(Remedy("top")), or scrape the nodes' metrics (\(Remedy("metrics", "--help")))", true),
+        (["docker-gc", "docker-gc-cron"], "use \(Remedy("images", "prune"))", true),
         (["acme-companion", "letsencrypt-nginx-proxy-companion"], "use x-ports, which gets certificates", false),
         (["nginx-proxy", "docker-gen", "caddy-docker-proxy"], "give each site x-ports: [HOST:PORT/https]", false),
         (["ofelia", "chadburn", "swarm-cronjob"], "move its schedules to x-jobs", false),
-        (["docker-volume-backup"], "use sctl backups", false),
-        (["logspout", "promtail", "vector"], "use sctl logs, or see Docs/Guides/LogShipping.md", true),
+        (["docker-volume-backup"], "use \(Remedy("backups"))", false),
+        (["logspout", "promtail", "vector"], "use \(Remedy("logs")), or see Docs/Guides/LogShipping.md", true),
         (["alloy"], "see Docs/Guides/LogShipping.md, or remove the mount and its Docker components", false),
         (["docker-socket-proxy", "socket-proxy"], "turn off the Docker features of the services that use it", true),
         (["all-in-one"], "deploy the services that it would start from their own compose file", false),

@@ -141,7 +141,7 @@ struct ServiceTranslator {
     mutating func logging(_ value: ComposeValue) {
         diagnostics.check(value, reads: ["driver", "options"])
         if let driver = value["driver"], !["json-file", "local"].contains(driver.text) {
-            return diagnostics.warn(driver, "has no effect; logs stay on the node, and sctl logs shows them")
+            return diagnostics.warn(driver, "has no effect; logs stay on the node, and \(Remedy("logs")) shows them")
         }
         for option in value["options"]?.entries ?? [] {
             switch option.key {
@@ -184,9 +184,19 @@ struct ServiceTranslator {
         // Docker cannot run two containers with one name, and schedulers and bots rely on that. A server with published
         // ports gains more from an update without downtime.
         let isServer = output[key: "ports"] != nil || output[key: "endpoints"] != nil
-        if service["container_name"]?.text.isEmpty == false, !isServer, output[key: "update"]?[key: "order"] == nil {
+        guard !isServer, output[key: "update"]?[key: "order"] == nil else { return }
+        if service["container_name"]?.text.isEmpty == false {
             output.set("update.order", to: service.with(UpdatePolicy.Order.stopFirst.rawValue))
+        } else if service["expose"]?.items.isEmpty == false, canRunTwice {
+            // It is a server too, which other services may call without listing it in `depends_on`.
+            output.set("update.order", to: service.with(UpdatePolicy.Order.startFirst.rawValue))
         }
+    }
+
+    /// Whether the service has no data, and no network or limit that rules out a second replica on its node.
+    private var canRunTwice: Bool {
+        ["volumes", "mounts", "network", "availability", "mode"].allSatisfy { output[key: $0] == nil }
+            && !project.services.contains { $0["network_mode"]?.text == "service:\(service.key)" }
     }
 
     mutating func dependencies(_ value: ComposeValue) {
@@ -196,7 +206,7 @@ struct ServiceTranslator {
                 diagnostics.warn(
                     dependency,
                     "\"restart: true\" has no effect: this service keeps running when \(dependency.key) is updated. "
-                        + "If it does not reconnect by itself, use sctl restart after the deploy"
+                        + "If it does not reconnect by itself, use \(Remedy("restart")) after the deploy"
                 )
             }
             let exists = project.services.contains { $0.key == dependency.key }

@@ -7,12 +7,12 @@ package enum ClusterListener: String, Sendable, CaseIterable {
     /// A setting that moves the API away from port 9000.
     package static let movedAPISetting = #""GRPCAddress": "0.0.0.0:7950""#
 
-    /// The tunnel's port in a cluster that was created by hand or with version 0.4.0.
-    package static let olderWireGuardPort = 51820
+    /// The tunnel's default port. WireGuard's usual port, 51820, is left to the owner's own VPN.
+    package static let defaultWireGuardPort = 7947
 
-    /// The ports of a cluster that `sctl cluster init` has created.
+    /// The ports that a daemon uses by default.
     package static func defaultPorts(isUDP: Bool) -> [(number: Int, listener: Self)] {
-        isUDP ? [(7946, .gossip), (7947, .wireguard)] : [(9000, .api), (7946, .gossip)]
+        isUDP ? [(7946, .gossip), (defaultWireGuardPort, .wireguard)] : [(9000, .api), (7946, .gossip)]
     }
 
     /// Says how to resolve a conflict between a published port and the process or listener that has the port.

@@ -25,7 +25,7 @@ extension AppDecoder {
             report(
                 "manual",
                 of: inner,
-                "cannot be combined with \"schedule\"; sctl jobs run can start a scheduled job too"
+                "cannot be combined with \"schedule\"; \(Remedy("jobs", "run")) can start a scheduled job too"
             )
         }
         let retries = reader.integer(inner, "retries", "a number of retries", in: 0...UInt64(JobPolicy.maximumRetries))

@@ -39,13 +39,26 @@ extension AppDecoder {
             )
         }
         guard let type, let source, let destination else { return nil }
-        return Mount(
+        let mount = Mount(
             type: type,
             source: source,
             destination: destination,
             options: options,
             createsSource: creates
         )
+        if type == Mount.contentType { checkContent(mount, fields) }
+        return mount
+    }
+
+    private mutating func checkContent(_ mount: Mount, _ fields: DocumentReader.Fields) {
+        if mount.contentPath == nil, mount.contentImage == nil {
+            let message = "must be a path in the project, such as \"./site\", or a pushed image with its digest"
+            reader.report(fields.path("source"), at: fields.offset("source"), message)
+        }
+        if !mount.options.isEmpty {
+            let message = "does not apply to content mounts, which are always read-only"
+            reader.report(fields.path("options"), at: fields.offset("options"), message)
+        }
     }
 
     /// Decodes the mount type, which defaults to `bind`.

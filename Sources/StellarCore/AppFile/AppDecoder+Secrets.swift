@@ -9,7 +9,7 @@ extension AppDecoder {
         var sources: [String: SecretSource] = [:]
         for member in members where check(secretName: member.name, fields.path("secrets"), at: member.offset) {
             let path = fields.path("secrets") + "." + member.name
-            let hints = ["external": "remove the declaration, and set the value with sctl secrets set"]
+            let hints = ["external": "remove the declaration, and set the value with \(Remedy("secrets", "set"))"]
             let known = AppSchema.secretSource.names
             guard let inner = reader.object(member.node, path, of: "a secret", known: known, hints: hints) else {
                 continue
@@ -70,10 +70,7 @@ extension AppDecoder {
             }
         }
         let ids = 0...UInt64(UInt32.max) - 1
-        // Version 0.4.0 drops a uid of 0 from the container's hash, so keep it only if it differs from the default.
-        if let uid = reader.integer(fields, "uid", "a user id", in: ids), uid != 0 || file.belongsToProcess {
-            file.uid = UInt32(uid)
-        }
+        file.uid = reader.integer(fields, "uid", "a user id", in: ids).map { UInt32($0) }
         file.gid = UInt32(reader.integer(fields, "gid", "a group id", in: ids) ?? 0)
         return file
     }

@@ -69,7 +69,7 @@ extension AppDecoder {
             reader.report(
                 fields.path("seed"),
                 at: fields.offset("seed"),
-                "is invalid; remove it, and sctl deploy sets it"
+                "is invalid; remove it, and \(Remedy("deploy")) sets it"
             )
         }
         guard !volume.source.isEmpty else { return }

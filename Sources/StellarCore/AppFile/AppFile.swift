@@ -65,17 +65,6 @@ public enum AppFile {
     package static func decode(_ node: JSONNode, bytes: [UInt8]? = nil) throws(AppFileErrors) -> App {
         try AppSpec(node, bytes: bytes).app
     }
-
-    /// Decodes and validates one service from a document.
-    ///
-    /// - Parameter path: The prefix for the paths of errors.
-    package static func decodeService(_ node: JSONNode, path: String = "service") throws(AppFileErrors) -> Service {
-        var decoder = AppDecoder()
-        let service = decoder.service(node, path)
-        let errors = decoder.reader.errors(in: nil)
-        guard errors.isEmpty, let service else { throw AppFileErrors(errors) }
-        return service
-    }
 }
 
 extension App {

@@ -21,7 +21,7 @@ public struct AppFileError: Error, Sendable, Hashable, CustomStringConvertible {
     ///
     /// An error without a path, such as a syntax error, starts with its position instead: `line 3, column 5: `.
     public var description: String {
-        if !path.isEmpty { return "\(path): \(message)" }
+        if !path.isEmpty { return "\(path.withoutRemedies): \(message)" }
         if let line, let column { return "line \(line), column \(column): \(message)" }
         return message
     }

@@ -96,9 +96,9 @@ extension AppSchema {
             .words(of: UpdatePolicy.Order.self).described(
                 """
                 With `start_first`, a new replica is ready before the old one stops. With `stop_first`, the old one \
-                stops first. A service with volumes always uses `stop_first`. Default: `stop_first` if the service \
-                writes to host directories, otherwise `start_first`. A service that writes to a volume starts \
-                first only if that volume has the scope `app`.
+                stops first. Default: `stop_first` if the service writes to volumes or host directories, or if it has \
+                one replica, no ports and no dependents; otherwise `start_first`. A service that writes to a volume \
+                starts first only if that volume has the scope `app`.
                 """
             )
         ),
@@ -125,8 +125,8 @@ extension AppSchema {
             "on_failure",
             .words(of: UpdatePolicy.FailureAction.self).described(
                 """
-                Whether to roll back, pause or continue if a new replica fails. By default, the app rolls back, but \
-                pauses if a new image may have migrated its data.
+                What a deploy does if a new replica fails: roll back, stop without rolling back (`pause`), or continue. \
+                By default, it rolls back, but stops if that would put data or a working service at risk.
                 """
             )
         ),
@@ -224,9 +224,9 @@ extension AppSchema {
     ])
     .described(
         """
-        Traffic goes to the healthy replicas. While there are none, the service's name and published ports lead to the \
-        running ones, but the proxy does not. A replica that was healthy and becomes unhealthy is restarted according \
-        to `restart`, unless it recovers first. `sctl why` shows the check's output.
+        Traffic goes to the healthy replicas. While there are none, it goes to those that accept connections, although \
+        the proxy first gives a new replica 20 seconds. An unhealthy replica keeps running, unless you set \
+        `restart_unhealthy`. `sctl why` shows the check's output.
 
         Without `health_check`, Stellar uses the image's `HEALTHCHECK`. If there is none, a replica is ready once its \
         port accepts a TCP connection. Stellar checks the first `http` endpoint, or else the first `tcp` endpoint, or \

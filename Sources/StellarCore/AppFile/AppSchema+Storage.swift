@@ -3,13 +3,18 @@ extension AppSchema {
     static let mount = JSONSchema.object(
         required: ["destination"],
         [
-            ("type", .words(Mount.knownTypes).described("The file system type. Default: `bind`.")),
+            (
+                "type",
+                .words(Mount.knownTypes).described(
+                    "A file system type, or `content` for files of the project. Default: `bind`."
+                )
+            ),
             (
                 "source",
                 .string.described(
                     """
                     The absolute path on the node. Required for a bind mount. If it does not exist, the replica does \
-                    not start, unless `create` is true. With the type `overlay`, a path in the project such as `./site` \
+                    not start, unless `create` is true. With the type `content`, a path in the project such as `./site` \
                     is pushed as an image and mounted read-only.
                     """
                 )

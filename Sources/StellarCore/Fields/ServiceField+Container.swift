@@ -38,8 +38,9 @@ extension ServiceField {
             \.drainTimeout,
             summary: "How long proxied requests and WebSockets may take to finish before the stop signal, up to "
                 + "\(AppSchema.text(Service.maximumDrainTimeout)). Stellar cannot track connections by DNS name or "
-                + "published port, so those get 250 ms and then `stop_grace_period`.",
-            format: .duration(upTo: Service.maximumDrainTimeout),
+                + "published port, so those get 250 ms and then `stop_grace_period`. Default: 10s, or 2s for the last "
+                + "replica, because new requests are waiting for its successor.",
+            format: .optional(.duration(upTo: Service.maximumDrainTimeout)),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible

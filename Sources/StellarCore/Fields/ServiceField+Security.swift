@@ -18,15 +18,22 @@ extension Mount {
         path.isKernelPath && path.pathParts != ["dev", "shm"] ? ["a mount at \(path)"] : []
     }
 
+    /// These hold nothing private, and only root can change them.
+    private static let timeZonePaths = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
+
     /// Subdirectories of allowed directories are not allowed: another app could replace one with a symlink.
     private func isAllowed(by allowedMounts: [String]) -> Bool {
         switch type {
         case "tmpfs", "mqueue": return Self.operations.isDisjoint(with: options)
         case "bind":
             let parts = source.pathParts
+            if Self.timeZonePaths.contains(source), options.contains("ro"),
+                Set(options).isDisjoint(with: ["rw", "rrw"])
+            {
+                return true
+            }
             return allowedMounts.contains { $0.pathParts.elementsEqual(parts) { $0.utf8.elementsEqual($1.utf8) } }
-        // A node of version 0.4.0 would pass the options to the kernel.
-        default: return contentImage != nil && options.isEmpty
+        default: return contentImage != nil
         }
     }
 }

@@ -307,6 +307,16 @@ extension ServiceField {
             visibility: .visible
         ),
         ServiceField(
+            "restart_unhealthy",
+            \.restartsUnhealthy,
+            summary: "Restarts a replica that has passed its health check and then becomes unhealthy, unless `restart` "
+                + "forbids that. Work in progress may be lost.",
+            format: .flag,
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
             "update",
             \.update,
             summary: "How replicas are replaced in a rolling update.",

@@ -4,10 +4,8 @@ public enum EventType: String, Sendable, Codable {
     case command
     /// A rolling update has finished, or another deploy has succeeded while its client waited.
     case rolloutSucceeded = "rollout_succeeded"
-    /// A rolling update has paused. Field: `reason`.
-    case rolloutPaused = "rollout_paused"
-    /// A rolling update continues.
-    case rolloutResumed = "rollout_resumed"
+    /// A deploy or a rollback has failed, and is not rolled back. Field: `reason`.
+    case rolloutStopped = "rollout_stopped"
     /// An app is returning to its previous version. Field: `reason`.
     case rollbackStarted = "rollback_started"
     /// An app has returned to its previous version.
@@ -40,8 +38,6 @@ public enum EventType: String, Sendable, Codable {
     case nodeAdmitted = "node_admitted"
     /// A node's proxy has crashed. Field: `reason`.
     case proxyCrashed = "proxy_crashed"
-    /// A token was exchanged for a login. Field: `name`.
-    case loginIssued = "login_issued"
     /// A user has changed something other than an app. Fields: `method`, `name`, `user`.
     case call
 }

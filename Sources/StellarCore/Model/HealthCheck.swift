@@ -1,8 +1,8 @@
 /// A periodic test of whether a replica is healthy.
 ///
-/// The replica's node runs the check. The proxy uses only healthy replicas. The service's DNS name and published ports use
-/// the others too while none is healthy. A replica that was healthy and becomes unhealthy is restarted if its
-/// ``RestartPolicy`` allows it. ``HealthTracker`` implements the state transitions.
+/// The replica's node runs the check. Traffic goes to the healthy replicas, and to the others only while there are none. An
+/// unhealthy replica keeps running, unless its service has ``Service/restartsUnhealthy``. ``HealthTracker`` implements the
+/// state transitions.
 public struct HealthCheck: Sendable, Hashable {
     /// The test that a health check runs.
     public enum Probe: Sendable, Hashable {

@@ -1,6 +1,6 @@
 /// A file system that is mounted into a container. See "Mounts" in the OCI runtime specification.
 public struct Mount: Sendable, Hashable {
-    /// The file system type, such as `bind` or `tmpfs`. It must be one of ``knownTypes``.
+    /// The mount type, such as `bind` or `tmpfs`. It must be one of ``knownTypes``.
     public var type: String
     /// The mount source. For a bind mount, this is an absolute path on the node, which must exist unless
     /// ``createsSource`` is `true`.
@@ -27,20 +27,22 @@ public struct Mount: Sendable, Hashable {
         self.createsSource = createsSource
     }
 
-    /// The supported mount types. runc needs only a source and options to mount them.
-    public static let knownTypes = ["bind", "tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "overlay"]
+    /// The supported mount types. `content` mounts a project's files from an image, and runc mounts the others.
+    public static let knownTypes = [
+        "bind", "tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "overlay", contentType,
+    ]
 }
 
 extension Mount {
-    /// The type of a mount of a project's read-only files. Nodes of version 0.4.0 could not read an app with a new type.
-    package static let contentType = "overlay"
+    /// The type of a mount of a project's read-only files.
+    package static let contentType = "content"
     /// The path of the mounted file or directory in a ``contentImage``.
     package static let contentName = "content"
 
     /// The path in the project whose files a deploy has yet to push as a ``contentImage``.
     package var contentPath: String? { type == Self.contentType && source.hasPrefix(".") ? source : nil }
 
-    /// The pushed image with the files to mount. Such a mount is always read-only, and its options are not used.
+    /// The pushed image with the files to mount. Such a mount is always read-only.
     package var contentImage: ImageReference? {
         guard type == Self.contentType, let image = ImageReference(source), image.isPushed, image.digest != nil else {
             return nil

@@ -23,6 +23,11 @@ public enum Secret {
             + "and \".\", and do not end with \".\""
     }
 
+    /// Whether a value is empty or only white space, which is how CI systems pass a secret that they cannot find.
+    package static func isBlank(_ value: some Collection<UInt8>) -> Bool {
+        String(decoding: value, as: UTF8.self).allSatisfy(\.isWhitespace)
+    }
+
     /// Returns the names of the secrets that `text` refers to, in order.
     package static func references(in text: String) -> [String] {
         var names: [String] = []
@@ -106,6 +111,12 @@ extension Service {
     package var secretNames: Set<String> {
         Set(secrets.map(\.name) + (process.env + preStart.flatMap(\.env)).flatMap(Secret.references))
     }
+
+    /// Takes over the given versions of the secrets that the service uses.
+    package mutating func pinSecrets(to versions: [String: String]) {
+        let used = secretNames
+        secretVersions.merge(versions.filter { used.contains($0.key) }) { _, new in new }
+    }
 }
 
 extension App {
@@ -117,9 +128,6 @@ extension App {
     /// Pins the services that use these secrets to the given versions.
     package mutating func pinSecrets(to versions: [String: String]) {
         guard !versions.isEmpty else { return }
-        for index in services.indices {
-            let used = services[index].secretNames
-            services[index].secretVersions.merge(versions.filter { used.contains($0.key) }) { _, new in new }
-        }
+        for index in services.indices { services[index].pinSecrets(to: versions) }
     }
 }

@@ -61,9 +61,10 @@ extension Mount {
     /// Paths that describe the host, and that some distributions or minimal installations lack.
     private static let optionalPaths =
         timeZoneFiles
-        + ["/etc/machine-id", "/lib/modules", "/usr/lib/modules", "/run/dbus", "/var/run/dbus", "/run/udev"].map(
-            \.pathParts
-        )
+        + [
+            "/usr/share/zoneinfo", "/etc/machine-id", "/lib/modules", "/usr/lib/modules", "/run/dbus", "/var/run/dbus",
+            "/run/udev",
+        ].map(\.pathParts)
 
     /// Whether a container starts without this mount if the node lacks its source. Docker would mount an empty directory.
     package var isOptional: Bool {

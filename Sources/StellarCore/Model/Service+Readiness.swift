@@ -12,6 +12,9 @@ extension Service {
     /// Whether the service has a port and a restart policy, so that an exit with status 0 is an outage and not a finished task.
     package var isRestartedServer: Bool { readinessPort != nil && restart.condition != .never }
 
+    /// Whether an exit with status 0 is part of the service's normal work, as for a worker that ends after each batch.
+    package var mayRecycle: Bool { readinessPort == nil && restart.condition == .always }
+
     /// Whether `port` can stand in for a ``readinessPort`` that stays closed. Many files publish ports that are unused, but
     /// the port of an HTTP endpoint is required.
     package func isAlternativePort(_ port: UInt16) -> Bool {
@@ -56,6 +59,15 @@ extension HealthCheck {
     static let firstPortLimit = Duration.seconds(5)
     /// How long a container without an open port has to install the program that its health check calls.
     static let missingProgramLimit = Duration.seconds(30)
+
+    /// How long a new process must have run before it gets requests without having passed its check. The proxy would give up
+    /// on the requests that it holds a few seconds later.
+    package static let fallbackAge = Duration.seconds(20)
+
+    /// Identifies what the check tests, whatever its timing.
+    package var fingerprint: String {
+        StellarCore.fingerprint(of: AppFile.node(of: HealthCheck(probe: probe)).text(indented: false))
+    }
 
     /// The check of a service that has a port but no health check.
     package static func readiness(port: UInt16) -> HealthCheck {

@@ -106,7 +106,12 @@ public struct Service: Sendable, Hashable {
     /// The time between the stop signal and `SIGKILL`, up to 1 hour.
     public var stopGracePeriod: Duration
     /// How long to wait for proxied requests to finish before sending the stop signal, up to ``maximumDrainTimeout``.
-    public var drainTimeout = Service.defaultDrainTimeout
+    ///
+    /// If `nil`, that is ``defaultDrainTimeout`` while another replica serves, and two seconds otherwise.
+    public var drainTimeout: Duration?
+    /// Whether a replica that has passed its health check is restarted when it becomes unhealthy, as far as ``restart``
+    /// allows.
+    public var restartsUnhealthy = false
     /// The container's host name, up to 64 characters. If `nil`, the replica's ``ContainerID`` is used.
     public var hostname: String?
     /// Additional entries for the container's `/etc/hosts`.
@@ -161,11 +166,10 @@ public struct Service: Sendable, Hashable {
     public static let defaultRuntime = "io.containerd.runc.v2"
     /// The default for ``snapshotter``.
     public static let defaultSnapshotter = "overlayfs"
-    /// The default for ``stopGracePeriod``: 5 seconds. Clients of the original Stellar wait only 10 seconds for a
-    /// delete.
+    /// The default for ``stopGracePeriod``: 5 seconds.
     public static let defaultStopGracePeriod = Duration.seconds(5)
 
-    /// The default for ``drainTimeout``: 10 seconds.
+    /// The default for ``drainTimeout`` while another replica serves: 10 seconds.
     public static let defaultDrainTimeout = Duration.seconds(10)
     /// The maximum ``drainTimeout``: 10 minutes. A command may wait this long for each replica.
     public static let maximumDrainTimeout = Duration.seconds(600)

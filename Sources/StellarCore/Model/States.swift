@@ -84,8 +84,6 @@ public enum AppState: String, Sendable, Codable {
     case unready
     /// A rolling update or a rollback is in progress.
     case updating
-    /// A rolling update waits for the user or for a node.
-    case paused
     /// The app has no replicas.
     case stopped
 }

@@ -12,7 +12,7 @@ public struct UpdatePolicy: Sendable, Hashable {
     public enum FailureAction: String, Sendable, Hashable, CaseIterable {
         /// Roll all replicas back to the previous version.
         case rollback
-        /// Pause the update until an operator resumes it or rolls it back.
+        /// Stop the deploy instead of rolling it back. The name is Docker Compose's.
         case pause
         /// Continue to update the remaining replicas.
         case proceed = "continue"
@@ -23,7 +23,8 @@ public struct UpdatePolicy: Sendable, Hashable {
     /// The update order, or `nil` to choose one automatically.
     ///
     /// The default is ``Order/startFirst``. It is ``Order/stopFirst`` if ``Service/hasDataOnNodes`` is `true`, because
-    /// most software cannot share its files with a second process. Global services, services on the host network,
+    /// most software cannot share its files with a second process, and for a service with one replica, no ports and no
+    /// dependents, which may be a scheduler that must not run twice. Global services, services on the host network,
     /// and services with ``Service/runsOnce`` always stop first. So do those that write to a volume whose scope is not
     /// ``Volume/Scope/app``.
     public var order: Order?
@@ -38,7 +39,7 @@ public struct UpdatePolicy: Sendable, Hashable {
     public var progressDeadline = Duration.seconds(600)
     /// The action to take when a new replica fails.
     ///
-    /// If `nil`, the app is rolled back, unless a new image may have migrated its data. The update then pauses.
+    /// If `nil`, the app is rolled back, unless that would put data or a working service at risk. The deploy then stops.
     public var onFailure: FailureAction?
 
     /// The default for ``minHealthyTime`` if a replica has neither a health check nor a TCP port: 5 seconds.
@@ -49,9 +50,21 @@ public struct UpdatePolicy: Sendable, Hashable {
 }
 
 extension Service {
-    /// Whether a new replica starts before an old one stops.
-    package var startsFirst: Bool {
+    /// Whether the service's own settings let a new replica run beside an old one. See ``App/startsFirst(_:)``.
+    package var canOverlap: Bool {
         !isGlobal && !runsOnce && volumes.allSatisfy(\.isShareable) && networkMode != .host && networkOwner == nil
             && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
+    }
+}
+
+extension App {
+    /// Whether a new replica of a service starts before an old one stops.
+    package func startsFirst(_ service: Service) -> Bool { service.canOverlap && !isSingleton(service) }
+
+    /// Whether nothing would notice a short absence of a service, while two of it might do its work twice.
+    package func isSingleton(_ service: Service) -> Bool {
+        service.replicas == 1 && service.canOverlap && service.update.order == nil && service.job == nil
+            && service.endpoints.isEmpty && service.ports.isEmpty
+            && !services.contains { $0.dependsOn[service.name] != nil }
     }
 }

@@ -92,5 +92,5 @@ package func quoted(_ text: some StringProtocol) -> String {
         default: out.unicodeScalars.append(scalar)
         }
     }
-    return out + (text.unicodeScalars.count > limit ? "…\"" : "\"")
+    return out.withoutRemedies + (text.unicodeScalars.count > limit ? "…\"" : "\"")
 }

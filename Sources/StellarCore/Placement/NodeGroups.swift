@@ -21,11 +21,6 @@ extension Labels {
 
 extension Node {
     package var group: String { labels.group }
-
-    /// Whether the node runs the apps of a group. Apps without one use the main group, and the nodes that predate groups.
-    package func takesApps(of group: String?, isNewcomer: Bool) -> Bool {
-        self.group == group ?? NodeGroups.main || group == nil && !isNewcomer
-    }
 }
 
 extension Service {
@@ -38,7 +33,7 @@ extension Service {
 extension Placement {
     /// The nodes that the app file and the app's group allow for a service.
     ///
-    /// - Parameter group: nil for an app that may use every node.
+    /// - Parameter group: nil allows every group.
     package static func candidates(for service: Service, among nodes: [Node], in group: String?) -> [Node] {
         guard let group, service.staysInGroup else { return candidates(for: service, among: nodes) }
         return nodes.filter { $0.group == group }
@@ -49,17 +44,11 @@ extension Placement {
     /// An app keeps its group as long as that has nodes. Otherwise it gets the main one, unless its replicas, data, devices
     /// and constraints all lead to another.
     ///
-    /// - Returns: nil for an app that has no group yet, and cannot get one without moving replicas.
+    /// - Returns: nil if no node has chosen its group yet.
     package static func group(of app: App, _ input: PlacementInput, keeping previous: Assignment) -> String? {
-        guard input.supportsGroups else { return input.group }
         let input = input.including(previous)
         var groups = NodeGroups.ranked((input.nodes + input.unavailable).map(\.group))
         if let current = input.group, groups.contains(current) { return current }
-        if input.group == nil {
-            let nodes = app.services.filter(\.staysInGroup).flatMap { input.occupied[$0.name] ?? [] }
-            let used = input.groups(of: Set(nodes))
-            groups.removeAll { !used.isSubset(of: [$0]) }
-        }
         guard groups.count > 1 else { return groups.first }
         let preferred = input.nodes.first { $0.id == app.labels[dockerNodeLabel] }?.group
         groups = groups.filter { $0 == preferred } + groups.filter { $0 != preferred }
@@ -76,17 +65,10 @@ extension PlacementInput {
         Set((nodes + unavailable).filter { ids.contains($0.id) }.map(\.group))
     }
 
-    /// Whether a node runs the apps of ``group``.
-    package func isInGroup(_ node: Node) -> Bool {
-        node.takesApps(of: group, isNewcomer: supportsGroups && newcomers.contains(node.id))
-    }
-
     /// Adds the app's replicas to ``occupied``.
     func including(_ assignment: Assignment) -> PlacementInput {
         var input = self
         input.occupied.merge(assignment.nodesByService) { $0.union($1) }
-        input.usedGroups = group.map { [$0] } ?? groups(of: Set(input.occupied.values.joined()).union(homes.values))
-        if input.usedGroups.isEmpty, supportsGroups { input.usedGroups = [NodeGroups.main] }
         return input
     }
 
@@ -94,8 +76,8 @@ extension PlacementInput {
     ///
     /// - Parameter hasLimits: Whether host paths or devices have narrowed `permitted`.
     func nodesInGroup(for services: [Service], among permitted: [Node], hasLimits: Bool) -> Set<String> {
-        guard !ignoresGroups, services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
-        let inside = permitted.filter(isInGroup)
+        guard let group, !ignoresGroups, services.allSatisfy(\.staysInGroup) else { return Set(permitted.map(\.id)) }
+        let inside = permitted.filter { $0.group == group }
         guard inside.isEmpty else { return Set(inside.map(\.id)) }
         // A new service goes to its host paths and devices. A running one never changes groups by itself.
         let current = Set(services.flatMap { occupied[$0.name] ?? [] })

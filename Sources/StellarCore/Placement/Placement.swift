@@ -190,12 +190,8 @@ public struct PlacementInput: Sendable, Hashable {
     /// The names of the app's volumes that hold only the files of their ``Volume/source``, and therefore no data.
     package var unchangedVolumes: Set<String> = []
     package var hostPaths = HostPaths()
-    /// The app's group of nodes; nil if it predates groups.
+    /// The app's group of nodes; nil if it has none yet, which allows every group.
     package var group: String?
-    /// False while a node is too old to know about groups.
-    package var supportsGroups = true
-    /// The IDs of the nodes that never ran a version without groups.
-    package var newcomers: Set<String> = []
     /// Lets replicas use the nodes of every group.
     package var ignoresGroups = false
     /// The IDs of the ``nodes`` whose disks have just filled up. They get a replica only if no other node can take it.
@@ -204,8 +200,6 @@ public struct PlacementInput: Sendable, Hashable {
     package var wholeApp: App?
     /// The current nodes of each of the app's services.
     package var occupied: [String: Set<String>] = [:]
-    /// The groups that new replicas prefer: ``group``, or else those that have the app's replicas or volumes.
-    var usedGroups: Set<String> = []
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
     /// The IDs of the ``unavailable`` nodes that an operator has cordoned. Their replicas keep running.

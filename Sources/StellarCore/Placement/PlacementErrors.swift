@@ -77,7 +77,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         let volume = service.volumeIDs(of: slot).first?.description ?? "\(slot)"
         description =
             "cannot place replica \(slot): its volumes are on \(home), but the app file does not allow that node. Move them "
-            + "first, then try again: sctl volumes move \(volume) --to \(allowed.min() ?? "NODE")"
+            + "first, then try again: \(Remedy("volumes", "move", volume, "--to", allowed.min() ?? "NODE"))"
     }
 
     /// Creates an error for a service that cannot run on the nodes that have its host paths.
@@ -110,7 +110,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         let problem = "the app runs in the group \(group), which has no available node\(paths)"
         // A node that joins the group gets all of its apps, which is too much for an outage or a missing path.
         let label =
-            ", or move a node from its own group into this one: sctl node label NODE \(NodeGroups.label)=\(group)"
+            ", or move a node from its own group into this one: \(Remedy("node", "label", "NODE", "\(NodeGroups.label)=\(group)"))"
         description =
             "cannot place service \(app).\(service.name): " + ([problem] + reasons).joined(separator: "; ")
             + ". To use another node, set \"node\" (x-stellar.node in a Compose file)"

@@ -83,7 +83,8 @@ struct ServicePlacement {
             let home = tiedNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
             if let home, limits.contains(where: { !$0.nodes.contains(home) }) {
                 let volumes = input.homes.filter { $0.value == home && spec.isVolume($0.key, tiedTo: slot) }.keys
-                let causes = ties + volumes.sorted().map { "volume \($0) is on \(home) (see: sctl volumes move)" }
+                let causes =
+                    ties + volumes.sorted().map { "volume \($0) is on \(home) (see: \(Remedy("volumes", "move")))" }
                 return .failure(PlacementError(app: app, service: service, limits: limits, causes: causes))
             }
             if let home, isNewlyExcluded(home) {
@@ -253,7 +254,7 @@ struct ServicePlacement {
         let assigned = load[node.id, default: NodeLoad()]
         // The extra replica of an update starts beside the one that it replaces.
         var rank = [isOnOneNode && replicas[node.id] != nil ? 0 : 1]
-        rank.append(service.staysInGroup && !input.usedGroups.contains(node.group) ? 1 : 0)
+        rank.append(service.staysInGroup && node.group != input.group ?? NodeGroups.main ? 1 : 0)
         rank.append(input.fullDisks.contains(node.id) ? 1 : 0)
         rank.append(assigned.lacksCPU(for: service, on: node.capacity) ? 1 : 0)
         if let affinity {

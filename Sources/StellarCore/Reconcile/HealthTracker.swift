@@ -56,6 +56,9 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
         return min(early, check.startInterval, check.interval)
     }
 
+    /// Whether the process has had ``HealthCheck/fallbackAge`` to pass its check.
+    package func isOverdue(now: Moment) -> Bool { start.duration(to: now) >= HealthCheck.fallbackAge }
+
     /// Whether no more checks are needed.
     package var isFinished: Bool { check.isReadinessOnly && health == .healthy }
 

@@ -50,7 +50,7 @@ package enum DropReason: String, Sendable, Hashable, CaseIterable {
             "the cluster name does not match; start all nodes with the same --cluster-name"
         case .key:
             "the message is not encrypted with any of this node's keys; "
-                + "compare the keys (gossip-keys.json, --gossip-key)"
+                + "compare the keys (gossip-keys.json)"
         case .checksum: "the checksum does not match: the message was altered in transit"
         case .notGossip: "not a memberlist message; another process is sending to this port"
         case .tooLarge: "the message is too long, is nested too deeply or has too many parts"

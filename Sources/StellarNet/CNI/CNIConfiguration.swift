@@ -49,13 +49,11 @@ enum CNIConfiguration: Sendable, Hashable {
         enum CodingKeys: String, CodingKey {
             case type, addresses, socket, subnet, routes, dataDir
             case nodeID = "node_name"
-            case peerAddress = "peer_addr"
         }
 
         var type: String
         var addresses: [Address]?
         var nodeID: String?
-        var peerAddress: String?
         var socket: String?
         var subnet: IPv4Subnet?
         var routes: [[String: String]]?
@@ -102,12 +100,7 @@ enum CNIConfiguration: Sendable, Hashable {
 extension CNIConfiguration.IPAM {
     init(_ network: ContainerNetworkConfiguration) {
         if let daemon = network.daemon {
-            self.init(
-                type: CNIConfiguration.ipamPlugin,
-                nodeID: daemon.nodeID,
-                peerAddress: daemon.peerAddress,
-                socket: daemon.socket
-            )
+            self.init(type: CNIConfiguration.ipamPlugin, nodeID: daemon.nodeID, socket: daemon.socket)
         } else {
             // https://www.cni.dev/plugins/current/ipam/host-local/
             let routes = network.subnet?.gateway.map { [["dst": "0.0.0.0/0", "gw": "\($0)"]] }

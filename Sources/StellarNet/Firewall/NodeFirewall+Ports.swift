@@ -30,7 +30,7 @@ extension NodeFirewall {
 
     var hasPorts: Bool { forwards?.isEmpty == false }
 
-    /// The container subnets of other nodes, excluding the targets of user-defined routes.
+    /// The container subnets of other nodes.
     var remoteSubnets: [IPv4Subnet] { IPv4Subnet.merged(reachable.filter { network.contains($0) && $0 != subnet }) }
 
     /// Masquerades a container's connections to its own node's published ports. Otherwise the reply would come from an

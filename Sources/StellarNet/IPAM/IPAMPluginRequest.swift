@@ -48,27 +48,10 @@ package enum IPAMPluginRequest: Hashable {
         package var version: CNIVersion
         package var containerID: String
         package var nodeID: String
-        /// gRPC host:port of the daemon.
-        package var peerAddress: String
-        /// The daemon's unix socket, preferred to `peerAddress`.
-        package var socket: String?
-        /// The TLS settings for `peerAddress`.
-        package var tls = TLS()
+        /// The path of the daemon's Unix socket.
+        package var socket: String
         /// For CHECK: the addresses in the result of ADD; nil without a result.
         package var previous: [IPv4Address]?
-    }
-
-    /// The TLS files, named after the equivalent `sctl` options. If none is set, the connection is plaintext.
-    package struct TLS: Hashable, Decodable {
-        package var cert: String?
-        package var key: String?
-        package var ca: String?
-        package var skipVerify: Bool?
-
-        enum CodingKeys: String, CodingKey {
-            case cert, key, ca
-            case skipVerify = "skip_verify"
-        }
     }
 
     package static let program = CNIConfiguration.ipamPlugin
@@ -108,20 +91,7 @@ package enum IPAMPluginRequest: Hashable {
     private struct Document: Decodable {
         struct IPAM: Decodable {
             var node_name: String?
-            var peer_addr: String?
             var socket: String?
-            var tls: TLS
-
-            enum CodingKeys: String, CodingKey { case node_name, peer_addr, socket }
-
-            init(from decoder: any Decoder) throws {
-                let values = try decoder.container(keyedBy: CodingKeys.self)
-                node_name = try values.decodeIfPresent(String.self, forKey: .node_name)
-                peer_addr = try values.decodeIfPresent(String.self, forKey: .peer_addr)
-                socket = try values.decodeIfPresent(String.self, forKey: .socket)
-                // The TLS keys are in the same JSON object as the other keys.
-                tls = try TLS(from: decoder)
-            }
         }
 
         var cniVersion: String?
@@ -158,16 +128,14 @@ package enum IPAMPluginRequest: Hashable {
         }
         guard document.name?.isEmpty == false else { throw IPAMPluginFailure("missing network name") }
         guard let ipam = document.ipam else { throw IPAMPluginFailure("IPAM config missing 'ipam' key") }
-        guard let node = ipam.node_name, let peer = ipam.peer_addr, !node.isEmpty, !peer.isEmpty else {
-            throw IPAMPluginFailure("IPAM config must have node_name and peer_addr")
+        guard let node = ipam.node_name, let socket = ipam.socket, !node.isEmpty, !socket.isEmpty else {
+            throw IPAMPluginFailure("IPAM config must have node_name and socket")
         }
         return Target(
             version: version,
             containerID: containerID,
             nodeID: node,
-            peerAddress: peer,
-            socket: ipam.socket.flatMap { $0.isEmpty ? nil : $0 },
-            tls: ipam.tls,
+            socket: socket,
             previous: document.prevResult?.addresses.map(\.address)
         )
     }

@@ -33,7 +33,7 @@ package enum SubnetPlan {
         throw StellarError(
             .resourceExhausted,
             "no available subnets in network configuration: all \(subnets.count) subnets of \(network) are in use; "
-                + "free the subnets of retired nodes (sctl node remove --gone NODE), or configure a larger Subnet"
+                + "free the subnets of retired nodes (\(Remedy("node", "remove", "--gone", "NODE"))), or configure a larger Subnet"
         )
     }
 }

@@ -1,30 +1,27 @@
 import StellarCore
 
-/// Limits concurrent use of a resource, such as connections, both in total and per client, so that one client cannot
-/// starve the others.
+/// Shares a limited resource, such as sockets, so that no client can starve the others.
+///
+/// A client may hold only as much as is still free. One client thus gets half, and `n` greedy ones leave `1/(n+1)` for the
+/// rest (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998).
 struct ClientQuota {
-    private let limit: Int
-    private let limitOfOne: Int
-    private var held: [IPv4Address: Int] = [:]
-    private(set) var count = 0
+    private var free: Int
+    private var held: [IPv4Address?: Int] = [:]
 
-    init(limit: Int, ofOne: Int) { (self.limit, limitOfOne) = (limit, ofOne) }
+    init(limit: Int) { free = limit }
 
-    /// - Parameter client: The client's address, or nil for the daemon itself, which has no per-client limit.
-    /// - Returns: False if a limit is reached.
+    /// - Parameter client: The client's address, or nil for the daemon itself.
+    /// - Returns: False if the client has its share.
     mutating func take(_ client: IPv4Address?) -> Bool {
-        guard count < limit else { return false }
-        if let client {
-            guard held[client, default: 0] < limitOfOne else { return false }
-            held[client, default: 0] += 1
-        }
-        count += 1
+        guard held[client, default: 0] < free else { return false }
+        held[client, default: 0] += 1
+        free -= 1
         return true
     }
 
     mutating func giveBack(_ client: IPv4Address?) {
-        count -= 1
-        guard let client, let number = held[client] else { return }
+        guard let number = held[client] else { return }
         held[client] = number > 1 ? number - 1 : nil
+        free += 1
     }
 }

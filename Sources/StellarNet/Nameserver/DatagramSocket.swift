@@ -39,7 +39,7 @@ final class DatagramSocket: Sendable {
         var (bound, length) = (
             place.withSockAddr { pointer, _ in pointer.pointee }, socklen_t(MemoryLayout<sockaddr>.size)
         )
-        guard takesOver ? PortHandover.takeOver(descriptor, for: .containerNames, bind: bindSocket) : bindSocket(),
+        guard takesOver ? PortHandover.takeOver(descriptor, bind: bindSocket) : bindSocket(),
             getsockname(descriptor, &bound, &length) == 0
         else {
             defer { close(descriptor) }

@@ -104,37 +104,3 @@ struct ForwardCache {
         return (times, min(soa.timeToLive, minimum, maximumDenialSeconds))
     }
 }
-
-/// Tracks which upstream servers respond.
-///
-/// A server that failed to respond is tried last. If no server responds, one query per second is sent as a probe and
-/// the rest fail immediately.
-struct UpstreamHealth {
-    /// How long a server is tried last after it fails to respond.
-    static let avoidance = Duration.seconds(10)
-    /// How often a query is sent while no server responds.
-    static let probeInterval = Duration.seconds(1)
-
-    private var silent: [DNSUpstream: ContinuousClock.Instant] = [:]
-    private var lastProbe: ContinuousClock.Instant?
-
-    mutating func responded(_ server: DNSUpstream) {
-        if !silent.isEmpty { silent[server] = nil }
-    }
-
-    mutating func failed(_ server: DNSUpstream, now: ContinuousClock.Instant) {
-        silent[server] = now
-    }
-
-    /// Returns the servers to try, best first. Empty if all are down and no probe is due.
-    mutating func servers(_ all: [DNSUpstream], now: ContinuousClock.Instant) -> [DNSUpstream] {
-        guard !silent.isEmpty else { return all }
-        // Forget servers that are no longer configured.
-        silent = silent.filter { all.contains($0.key) }
-        let avoided = all.filter { server in silent[server].map { now - $0 < Self.avoidance } ?? false }
-        guard avoided.count == all.count else { return all.filter { !avoided.contains($0) } + avoided }
-        if let lastProbe, now - lastProbe < Self.probeInterval { return [] }
-        lastProbe = now
-        return all
-    }
-}

@@ -4,11 +4,16 @@
 /// Each event returns one effect. The driver performs it and reports the result as the next event. The query is sent
 /// over UDP, and again over TCP if the response is truncated. If a server times out, is unreachable, fails or refuses,
 /// the next server is tried. Forwarding always terminates, with SERVFAIL if there is no better outcome.
+///
+/// Every query tries the servers in the same order, as the host's resolver does. Nothing is concluded from a failure,
+/// because a server that works also stays silent about a name whose own servers are down.
 struct Forwarding {
-    /// Three attempts fit in a client's default timeout of five seconds (resolv.conf(5), `timeout`).
-    static let maximumAttempts = 3
-    static let datagramTimeoutMilliseconds: Int64 = 1500
-    static let streamTimeoutMilliseconds: Int64 = 3000
+    /// As in resolv.conf(5).
+    static let maximumServers = 3
+    /// How long each server has. The next one can then still answer within a client's usual five seconds.
+    static let timeoutMilliseconds: Int64 = 4000
+    /// How often a datagram is repeated meanwhile, in case it was lost.
+    static let resendMilliseconds: Int64 = 1500
 
     enum Transport: Hashable, Sendable {
         case datagram
@@ -88,8 +93,8 @@ struct Forwarding {
     }
 
     private mutating func send(using generator: inout some RandomNumberGenerator) -> Effect {
-        guard attempt < Self.maximumAttempts, !servers.isEmpty else { return .finish(fallback) }
+        guard attempt < min(Self.maximumServers, servers.count) else { return .finish(fallback) }
         id = UInt16.random(in: 0...UInt16.max, using: &generator)
-        return .send(servers[attempt % servers.count], transport, query.message(id: id))
+        return .send(servers[attempt], transport, query.message(id: id))
     }
 }

@@ -162,10 +162,7 @@ public final class Nameserver: ServiceLifecycle.Service {
         let eventLoop = eventLoop
         let resolver = driver
         let connections = NIOLoopBoundBox.makeBoxSendingValue(
-            ClientQuota(
-                limit: StreamClientHandler.maximumConnections,
-                ofOne: StreamClientHandler.maximumConnectionsOfOne
-            ),
+            ClientQuota(limit: StreamClientHandler.maximumConnections),
             eventLoop: eventLoop
         )
         let streams = ServerBootstrap(group: eventLoop)

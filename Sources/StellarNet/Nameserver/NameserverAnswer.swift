@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 
 /// A DNS response in human-readable form.
 package struct NameserverAnswer: Sendable, Hashable {
@@ -131,7 +132,7 @@ enum NameserverExplanation {
         if zone.exists(name) {
             return "the name exists but has no records: no replica is running, or only its subdomains have records"
         }
-        return "the cluster has no such name; see: sctl nameserver list"
+        return "the cluster has no such name; see: \(Remedy("nameserver", "list"))"
     }
 
     /// Explains a response that is specific to the client's app; nil for any other.

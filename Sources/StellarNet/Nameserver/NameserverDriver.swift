@@ -6,23 +6,15 @@ import StellarCore
 /// Identical upstream queries share one exchange. This prevents birthday attacks (RFC 5452, section 5). It also breaks
 /// forwarding loops, because a query that comes back from an upstream server joins its own pending exchange.
 final class NameserverDriver {
-    /// Limits on outstanding queries. Clients over a limit get SERVFAIL immediately.
-    struct Limits {
-        /// The maximum number of upstream queries. Each uses a socket.
-        var forwarded = 512
-        /// The maximum number of waiting client queries. Each uses at most a few kilobytes.
-        var waiting = 2048
-        /// The maximum number of waiting queries per client.
-        var waitingOfOne = 128
-    }
+    /// The maximum number of queries that wait for upstream servers. Each uses a socket and a few kilobytes. A client
+    /// over its share gets SERVFAIL immediately.
+    static let maximumWaiting = 2048
 
     private let rules: QueryRules
     private let eventLoop: any EventLoop
-    private let limits: Limits
     private var pending: [UpstreamQuery: PendingQuery] = [:]
     private var waiting: ClientQuota
     private var cache = ForwardCache()
-    private var health = UpstreamHealth()
     private var generator = SystemRandomNumberGenerator()
 
     /// One outstanding query, and the clients that wait for it.
@@ -39,12 +31,11 @@ final class NameserverDriver {
         configuration: NameserverConfiguration,
         sources: NameserverSources,
         eventLoop: any EventLoop,
-        limits: Limits = Limits()
+        maximumWaiting: Int = maximumWaiting
     ) {
         rules = QueryRules(configuration, sources)
         self.eventLoop = eventLoop
-        self.limits = limits
-        waiting = ClientQuota(limit: limits.waiting, ofOne: limits.waitingOfOne)
+        waiting = ClientQuota(limit: maximumWaiting)
     }
 
     /// Resolves a query and calls `reply`, now or later. Never calls it if the bytes are not a query.
@@ -132,25 +123,13 @@ final class NameserverDriver {
     ) {
         var query = query
         query.ownServers =
-            rules.sources.zone.resolution(of: address)?.servers.prefix(Forwarding.maximumAttempts).compactMap {
+            rules.sources.zone.resolution(of: address)?.servers.prefix(Forwarding.maximumServers).compactMap {
                 DNSUpstream($0)
             } ?? []
-        let now = ContinuousClock.now
-        if let known = cache.response(for: query, now: now) { return finish(.response(known)) }
-        let shared = pending[query]
-        guard shared != nil || pending.count < limits.forwarded, waiting.take(address) else {
-            return finish(.failure(.serverFailure))
-        }
-        if let shared {
-            shared.clients.append((address, finish))
-            return
-        }
-        let servers =
-            query.ownServers.isEmpty ? health.servers(rules.sources.host().servers, now: now) : query.ownServers
-        guard !servers.isEmpty else {
-            waiting.giveBack(address)
-            return finish(unanswered(query, .failure(.serverFailure)))
-        }
+        if let known = cache.response(for: query, now: .now) { return finish(.response(known)) }
+        guard waiting.take(address) else { return finish(unanswered(query, .failure(.serverFailure))) }
+        if let shared = pending[query] { return shared.clients.append((address, finish)) }
+        let servers = query.ownServers.nonEmpty ?? rules.sources.host().servers
         let new = PendingQuery(Forwarding(query, servers: servers))
         new.clients.append((address, finish))
         pending[query] = new
@@ -177,15 +156,8 @@ final class NameserverDriver {
                 next = state.forwarding.received(message, using: &generator)
                 return next != nil
             }
-            exchange.assumeIsolated().whenComplete { [self] result in
-                if case .success = result, let next {
-                    health.responded(server)
-                    perform(next, for: query, state)
-                } else {
-                    // A TCP failure does not mean that the server is down for UDP.
-                    if transport == .datagram, query.ownServers.isEmpty { health.failed(server, now: .now) }
-                    perform(state.forwarding.failed(using: &generator), for: query, state)
-                }
+            exchange.assumeIsolated().whenComplete { [self] _ in
+                perform(next ?? state.forwarding.failed(using: &generator), for: query, state)
             }
         }
     }

@@ -8,8 +8,6 @@ final class StreamClientHandler: ChannelInboundHandler {
 
     /// The maximum number of open connections. Each uses a descriptor and a few kilobytes.
     static let maximumConnections = 128
-    /// The maximum number of connections per client. A resolver needs only one.
-    static let maximumConnectionsOfOne = 16
     /// The maximum number of queries per connection that wait for upstream servers.
     static let maximumWaiting = 32
     /// RFC 7766, section 6.2.3, recommends seconds. Sending a query slowly does not extend the timeout.

@@ -29,15 +29,13 @@ enum UpstreamExchange {
             }
         }
         let connected: EventLoopFuture<any Channel>
-        let limit: TimeAmount
+        let limit = TimeAmount.milliseconds(Forwarding.timeoutMilliseconds)
         do {
             let address = try SocketAddress(ipAddress: server.host, port: server.port)
             switch transport {
             case .datagram:
-                limit = .milliseconds(Forwarding.datagramTimeoutMilliseconds)
                 connected = DatagramBootstrap(group: eventLoop).channelInitializer(initializer).connect(to: address)
             case .stream:
-                limit = .milliseconds(Forwarding.streamTimeoutMilliseconds)
                 connected = ClientBootstrap(group: eventLoop).connectTimeout(limit).channelInitializer(initializer)
                     .connect(to: address)
             }
@@ -58,10 +56,9 @@ enum UpstreamExchange {
     struct NoResponse: Error {}
 }
 
-/// Sends the query in a datagram when the socket is ready, and receives messages.
+/// Sends the query in a datagram until the exchange ends, and receives messages.
 private final class DatagramUpstreamHandler: ChannelInboundHandler {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
-    typealias OutboundOut = AddressedEnvelope<ByteBuffer>
 
     private let query: [UInt8]
     private let accept: ([UInt8]) -> Bool
@@ -76,7 +73,13 @@ private final class DatagramUpstreamHandler: ChannelInboundHandler {
     func channelActive(context: ChannelHandlerContext) {
         guard let server = context.channel.remoteAddress else { return }
         let envelope = AddressedEnvelope(remoteAddress: server, data: ByteBuffer(bytes: query))
-        context.writeAndFlush(wrapOutboundOut(envelope), promise: nil)
+        let channel = context.channel
+        channel.writeAndFlush(envelope, promise: nil)
+        let interval = TimeAmount.milliseconds(Forwarding.resendMilliseconds)
+        let resend = channel.eventLoop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in
+            channel.writeAndFlush(envelope, promise: nil)
+        }
+        done.futureResult.whenComplete { _ in resend.cancel() }
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {

@@ -25,8 +25,8 @@ package struct Overlay: Sendable, Hashable {
     package struct RouteStatus: Sendable, Hashable {
         package var destination: IPv4Subnet
         package var gateway: IPv4Address
-        /// The node that owns the destination, or nil for a user-defined route.
-        package var node: String?
+        /// The node that owns the destination.
+        package var node: String
         /// The reason the route is not in effect, or nil if it is.
         package var problem: String?
     }
@@ -67,11 +67,11 @@ package struct Overlay: Sendable, Hashable {
         }
     }
 
-    /// Returns the interface that has `address` and its directly connected subnet, or nil if no interface has it.
-    package static func link(at address: IPv4Address) async throws -> (link: Link, subnet: IPv4Subnet?)? {
+    /// Returns the interface that has `address`, or nil if no interface has it.
+    package static func link(at address: IPv4Address) async throws -> Link? {
         try await RouteSession.open { session in
             guard let place = try session.addresses().first(where: { $0.address == address }) else { return nil }
-            return try session.links().first { $0.index == place.link }.map { ($0, place.subnet) }
+            return try session.links().first { $0.index == place.link }
         }
     }
 

@@ -42,17 +42,6 @@ package struct OverlayPeer: Sendable, Hashable {
     }
 }
 
-/// A user-defined route to another network (`Network.AddRoute`).
-package struct AddedRoute: Sendable, Hashable {
-    package var destination: IPv4Subnet
-    package var target: IPv4Address
-
-    package init(destination: IPv4Subnet, target: IPv4Address) {
-        self.destination = destination
-        self.target = target
-    }
-}
-
 /// The kernel state that lets every container reach every other, computed purely from the store.
 ///
 /// ## Design
@@ -64,8 +53,8 @@ package struct OverlayPlan: Sendable, Hashable {
         package var destination: IPv4Subnet
         package var gateway: IPv4Address
         package var isOnDevice: Bool
-        /// The node that owns the destination, or nil for a user-defined route.
-        package var node: String?
+        /// The node that owns the destination.
+        package var node: String
         /// The MTU of the peer or of the path to it in bytes, or nil if this host's link is the limit.
         package var mtu: UInt32?
     }
@@ -76,7 +65,7 @@ package struct OverlayPlan: Sendable, Hashable {
         case wireguard(carrierMTU: UInt32?)
     }
 
-    /// Ordered by destination. Routes to nodes do not overlap.
+    /// Ordered by destination. The routes do not overlap.
     package var routes: [Wanted] = []
     package var device: Device?
     /// The subnets of all other nodes, if encryption is required. They are unreachable except through the tunnel.
@@ -91,15 +80,13 @@ package struct OverlayPlan: Sendable, Hashable {
     ///   - mtu: The MTU of the interface with that address, or nil if the host is behind a NAT.
     ///   - peers: The other nodes. A node is skipped if its subnet overlaps this node's or an earlier peer's.
     ///   - claimed: The subnets of all other nodes, including those that are not peers yet.
-    ///   - added: The user-defined routes. Routes into node subnets are skipped.
     package init?(
         _ mode: OverlayMode,
         subnet: IPv4Subnet,
         address: IPv4Address,
         mtu: UInt32? = nil,
         peers: [OverlayPeer],
-        claimed: [IPv4Subnet] = [],
-        added: [AddedRoute] = []
+        claimed: [IPv4Subnet] = []
     ) {
         guard let source = subnet.gateway else { return nil }
         self.source = source
@@ -123,11 +110,6 @@ package struct OverlayPlan: Sendable, Hashable {
                 routes.append(Wanted(destination: peer.subnet, gateway: gateway, isOnDevice: true, node: peer.node))
             }
         }
-        for route in added.sorted(by: { $0.destination < $1.destination })
-        where !taken.contains(where: route.destination.overlaps) {
-            routes.append(Wanted(destination: route.destination, gateway: route.target, isOnDevice: false))
-        }
-        routes.sort { $0.destination < $1.destination }
         switch mode {
         case .routes: device = nil
         case .wireguard:
@@ -139,7 +121,7 @@ package struct OverlayPlan: Sendable, Hashable {
     /// Lowers the MTUs of the routes to the measured ones, which are keyed by node name.
     package mutating func limitRoutes(to pathMTUs: [String: UInt32]) {
         for (index, route) in routes.enumerated() {
-            if let limit = route.node.flatMap({ pathMTUs[$0] }) { routes[index].mtu = min(limit, route.mtu ?? .max) }
+            if let limit = pathMTUs[route.node] { routes[index].mtu = min(limit, route.mtu ?? .max) }
         }
     }
 }

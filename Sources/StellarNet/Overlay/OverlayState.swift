@@ -64,7 +64,7 @@ struct OverlayState: Hashable {
             let foreignPart = routes.first {
                 route.destination.contains($0.destination) && $0.destination != route.destination && !isOurs($0, plan)
             }
-            if item.node != nil, let foreignPart { blocked.append((item, foreignPart)) }
+            if let foreignPart { blocked.append((item, foreignPart)) }
         }
         return (steps, blocked)
     }

@@ -15,8 +15,6 @@ struct NetworkBoundary: Sendable, Hashable {
     var openBridges: Set<String> = []
     /// The interfaces whose traffic, in both directions, is left to the host's iptables rules.
     var trustedInterfaces: Set<String> = []
-    /// The destinations of user-defined routes, which count as part of the cluster's network.
-    var routed: [IPv4Subnet] = []
     /// The API ports, if the operator lets containers use them.
     var apiPorts: Set<UInt16> = []
     /// The ports of this node's containers on the host network.
@@ -61,7 +59,7 @@ extension NetworkPolicy {
                 + remote("daddr", isGateway: true).map { "\($0) goto to-other-node" }
         )
 
-        let sources = remote("saddr") + boundary.routed.map { "ip saddr \($0)" }
+        let sources = remote("saddr")
         // Docker's containers can forge their source addresses.
         let forged = "meta iifkind \"bridge\" iifname != @open-bridges drop"
         table.chains["entering"] = .init(
@@ -70,7 +68,7 @@ extension NetworkPolicy {
         return table
     }
 
-    /// Keeps containers from the host services of other nodes. Both nodes check, because one may run an earlier release.
+    /// Keeps containers from the host services of other nodes. Both the sending and the receiving node check.
     private func addingNodeGuards(to table: NFTable) -> NFTable {
         // Only a SYN opens a connection. Other segments may belong to one of the proxy's that conntrack has lost.
         let allowed =

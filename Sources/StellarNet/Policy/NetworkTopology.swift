@@ -22,8 +22,8 @@ package struct NetworkTopology: Sendable {
     package struct Member: Sendable, Hashable, Codable {
         package var access = NetworkAccess()
         var aliases: Set<Alias> = []
-        /// The configured number of replicas; nil in a zone that an earlier release wrote.
-        var replicas: Int?
+        /// The configured number of replicas.
+        var replicas = 0
     }
 
     struct Alias: Sendable, Hashable, Codable {

@@ -37,6 +37,7 @@ package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConver
 /// - `KEY.path` lists the replicas of a route that has its own settings. `KEY.SECONDS.path` also says for how long
 ///   the proxy retries its requests.
 /// - `NAME.wait` points to ``ProxyNames/hold`` for as long as one of the names above does, and then to a built-in page.
+/// - `TARGET.NAME.other` lists the replicas of one of those names that run another version than the replica `TARGET`.
 ///
 /// This type does no I/O. ``ProxyNamesServer`` is the driver.
 package enum ProxyNames {
@@ -50,6 +51,11 @@ package enum ProxyNames {
 
     /// Returns the name that says whether the requests for another name are still held.
     package static func name(waitingFor name: String) -> String { "\(name).wait" }
+
+    /// Returns the name of the replicas behind `name` that run another version than one of them.
+    ///
+    /// - Parameter target: the target of an earlier SRV record, such as `172-16-0-2.address.`.
+    package static func name(_ name: String, otherThan target: String) -> String { "\(target)\(name).other" }
 
     /// The target of an SRV record for this address, such as `172-16-0-2.address`.
     package static func target(for address: IPv4Address) -> String {
@@ -99,6 +105,7 @@ package enum ProxyNames {
     ///   - table: Returns the replicas for a file name: empty if none is running, or nil if no app has the name.
     ///   - isSecure: Returns whether a host name or wildcard uses HTTPS.
     ///   - waiting: For a file without replicas, returns a target that makes the proxy retry, or nil to give up.
+    ///   - otherVersions: Returns the targets in a file whose version differs from that at an address.
     /// - Returns: The response, or nil if the bytes are not a query.
     static func respond(
         _ bytes: [UInt8],
@@ -106,7 +113,8 @@ package enum ProxyNames {
         isSecure: (String) -> Bool,
         challenge: (_ host: String, _ token: String) -> ProxyTarget,
         table: (String) -> [ProxyTarget]?,
-        waiting: (_ file: String, _ tryDuration: Duration) -> ProxyTarget? = { _, _ in nil }
+        waiting: (_ file: String, _ tryDuration: Duration) -> ProxyTarget? = { _, _ in nil },
+        otherVersions: (_ file: String, IPv4Address) -> [ProxyTarget] = { _, _ in [] }
     ) -> [UInt8]? {
         let query: DNSQuery
         switch DNSQuery.read(bytes) {
@@ -117,7 +125,8 @@ package enum ProxyNames {
         var builder = DNSResponseBuilder(query, overStream: false, isAuthoritative: true)
         var labels = query.question.name.lowercased.labels.map { String(decoding: $0, as: UTF8.self) }
         let isWaiting = labels.last == "wait"
-        if isWaiting { labels.removeLast() }
+        let asked = labels.last == "other" ? IPv4Address(labels[0].replacing("-", with: ".")) : nil
+        if isWaiting || asked != nil { labels = labels.dropFirst(isWaiting ? 0 : 2).dropLast() }
         guard let kind = labels.last, labels.count > 1 else { return builder.finished(.noSuchName) }
         switch (kind, query.question.type) {
         case ("address", .a):
@@ -130,24 +139,20 @@ package enum ProxyNames {
             answer([target], in: &builder)
         // Route keys come only from the proxy's configuration, never from a client.
         case ("route", .srv) where labels.count > 2, ("path", .srv):
-            let isChallenge = labels[labels.count - 2] == "challenge"
-            let names = labels.dropLast(2).dropFirst(isChallenge ? 1 : 0)
-            guard kind == "path" || !(names.first ?? "").hasPrefix(ProxyTable.routePrefix) else { break }
-            let host = names.joined(separator: ".")
-            let wildcard = (["*"] + names.dropFirst()).joined(separator: ".")
+            var (file, seconds) = (ProxyTable.file(ofRoute: labels[0]), defaultTrySeconds)
             var backends: [ProxyTarget]
-            var (file, seconds) = (host, defaultTrySeconds)
             if kind == "path" {
-                (file, seconds) = (ProxyTable.file(ofRoute: labels[0]), UInt32(labels[1]) ?? defaultTrySeconds)
+                seconds = UInt32(labels[1]) ?? defaultTrySeconds
                 // The page for unknown hosts answers `/healthz` with 200, which would open a login gate.
                 backends = table(file) ?? [pages.unavailable]
-            } else if labels[labels.count - 2] != "https", isSecure(host) || isSecure(wildcard) && table(host) == nil {
-                backends = [isChallenge ? challenge(host, String(labels[0].dropFirst().dropLast())) : pages.redirect]
-            } else if let replicas = table(host) {
-                backends = replicas
             } else {
-                file = wildcard
-                backends = table(wildcard) ?? [pages.unknown]
+                guard let host = Self.host(in: labels, pages, isSecure, challenge, table) else { break }
+                (file, backends) = host
+            }
+            if let asked {
+                // The proxy cannot connect to that address, and then sends the response that it has.
+                let nobody = ProxyLoopback.retry.target(port: pages.unavailable.port)
+                backends = (backends == [pages.redirect] ? nil : otherVersions(file, asked).nonEmpty) ?? [nobody]
             }
             if isWaiting, backends != [hold] { backends = [pages.unavailable] }
             if backends == [hold] { backends[0].port = pages.unavailable.port }
@@ -161,6 +166,26 @@ package enum ProxyNames {
         default: return builder.finished(.noSuchName)
         }
         return builder.finished()
+    }
+
+    /// The file and the targets for the labels of ``name(of:_:)``; nil if they name no host.
+    private static func host(
+        in labels: [String],
+        _ pages: Pages,
+        _ isSecure: (String) -> Bool,
+        _ challenge: (_ host: String, _ token: String) -> ProxyTarget,
+        _ table: (String) -> [ProxyTarget]?
+    ) -> (file: String, backends: [ProxyTarget])? {
+        let scheme = labels[labels.count - 2]
+        let names = labels.dropLast(2).dropFirst(scheme == "challenge" ? 1 : 0)
+        guard !(names.first ?? "").hasPrefix(ProxyTable.routePrefix) else { return nil }
+        let host = names.joined(separator: ".")
+        let wildcard = (["*"] + names.dropFirst()).joined(separator: ".")
+        if scheme != "https", isSecure(host) || isSecure(wildcard) && table(host) == nil {
+            let token = String(labels[0].dropFirst().dropLast())
+            return (host, [scheme == "challenge" ? challenge(host, token) : pages.redirect])
+        }
+        return table(host).map { (host, $0) } ?? (wildcard, table(wildcard) ?? [pages.unknown])
     }
 
     /// Adds an SRV record for each target. The priorities differ, because Go's resolver shuffles records of equal priority

@@ -1,5 +1,4 @@
 import Glibc
-import NIOPosix
 package import StellarCore
 import StellarSystem
 
@@ -18,14 +17,12 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     private let socketPath: String
     private let user: UInt32
     private let socketStore: SocketStore
-    private let port: UInt16
     private let pagesPort: UInt16
 
     /// - Parameters:
     ///   - storage: Caddy's storage directory, which contains the pending ACME challenges.
     ///   - user: Caddy's user, who may connect to `socketPath`.
     ///   - socketStore: The store for the proxy's sockets, which starts together with this server.
-    ///   - port: The UDP port at 127.0.0.1 that Caddy asks while it still has the configuration of version 0.4.0.
     ///   - pagesPort: The port that serves Caddy's error pages.
     package init(
         table: ProxyTable,
@@ -33,7 +30,6 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         socketPath: String,
         user: UInt32,
         socketStore: SocketStore,
-        port: UInt16,
         pagesPort: UInt16
     ) {
         directory = table.directory
@@ -41,7 +37,6 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         self.socketPath = socketPath
         self.user = user
         self.socketStore = socketStore
-        self.port = port
         self.pagesPort = pagesPort
     }
 
@@ -63,8 +58,6 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         try socketStore.start()
         // Go's resolver opens a connection for each query, and sends no length prefix on a Unix socket.
         PacketSocket.serve(try PacketSocket.listen(at: socketPath, owner: user)) { answer(on: $0) }
-        let datagrams = LoopbackSocket.takeOver(port: port)
-        if datagrams >= 0 { NIOThreadPool.repeatOnNewThread { answer(on: datagrams) } }
     }
 
     private func backends(in file: String) -> [ProxyTarget]? {
@@ -102,19 +95,7 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
 
     private func answer(on descriptor: Int32) {
         var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
-        // The client's address, which is only passed back to the kernel.
-        var client = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
-        var length = socklen_t(client.count)
-        let count = client.withUnsafeMutableBytes { address in
-            recvfrom(
-                descriptor,
-                &buffer,
-                buffer.count,
-                0,
-                address.baseAddress?.assumingMemoryBound(to: sockaddr.self),
-                &length
-            )
-        }
+        let count = recv(descriptor, &buffer, buffer.count, 0)
         guard count > 0 else { return }
         let response = ProxyNames.respond(
             Array(buffer.prefix(count)),
@@ -122,18 +103,10 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
             isSecure: table.isSecure,
             challenge: challenge,
             table: backends,
-            waiting: waiting
+            waiting: waiting,
+            otherVersions: table.otherVersions
         )
         guard let response else { return }
-        _ = client.withUnsafeBytes { address in
-            sendto(
-                descriptor,
-                response,
-                response.count,
-                0,
-                address.baseAddress?.assumingMemoryBound(to: sockaddr.self),
-                length
-            )
-        }
+        _ = send(descriptor, response, response.count, Int32(MSG_NOSIGNAL))
     }
 }

@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 import StellarSystem
 
 /// A directory that lists the replicas of each host name: one file per host name, with one `address:port` per line.
@@ -41,6 +42,40 @@ package struct ProxyTable: Sendable {
     package var secureDirectory: String {
         directory.lastIndex(of: "/").map { "\(directory[..<$0])/tls" } ?? "tls"
     }
+
+    /// The directory with a file for each host name or route that two versions serve. It has a line of replicas for each version.
+    package var versionsDirectory: String {
+        directory.lastIndex(of: "/").map { "\(directory[..<$0])/versions" } ?? "versions"
+    }
+
+    /// How long a replica that has left a route still gets requests for the assets of its pages.
+    package static let assetGrace = Duration.seconds(1)
+
+    /// - Parameter versions: The replicas of each version, or nil to remove the file.
+    /// - Throws: `FileReplacement.Failure`.
+    package func setVersions(_ versions: [[ProxyTarget]]?, of host: String) throws {
+        guard Self.isFileName(host) else { return }
+        let path = "\(versionsDirectory)/\(host)"
+        guard let versions else {
+            unlink(path)
+            return
+        }
+        let lines = versions.map { $0.map(\.description).joined(separator: " ") + "\n" }.joined()
+        try FileReplacement.replace(path, with: Array(lines.utf8), mode: 0o644, isDurable: false)
+    }
+
+    /// The replicas of a host name that run another version than the one at `address`.
+    func otherVersions(of host: String, than address: IPv4Address) -> [ProxyTarget] {
+        guard Self.isFileName(host), let text = ProcFile.read("\(versionsDirectory)/\(host)") else { return [] }
+        let versions = text.split(separator: "\n").map {
+            $0.split(separator: " ").compactMap { ProxyTarget(String($0)) }
+        }
+        let others = versions.filter { !$0.contains { $0.address == address } }.flatMap(\.self)
+        return hasJustChanged(host) ? others : others.filter((backends(host) ?? []).contains)
+    }
+
+    /// Whether the replicas of a host name have changed within ``assetGrace``.
+    package func hasJustChanged(_ host: String) -> Bool { age(of: host).map { $0 < Self.assetGrace } ?? false }
 
     /// Whether a host has HTTPS.
     func isSecure(_ host: String) -> Bool { Self.isFileName(host) && access("\(secureDirectory)/\(host)", F_OK) == 0 }

@@ -40,9 +40,11 @@ extension ContainerRuntime {
     /// unreachable.
     package func explained(_ error: any Error, about thing: String) -> any Error {
         if error is CancellationError || (Task.isCancelled && says(error, .cancelled)) { return CancellationError() }
-        guard let error = error as? RPCError else {
+        guard var error = error as? RPCError else {
             return error as? StellarError ?? StellarError(.unknown, "\(thing): \(error)")
         }
+        // It can quote an image or an app file.
+        error.message = error.message.withoutRemedies
         switch error.code {
         case .unavailable:
             return lifetime.hasEnded ? RuntimeLifetime.closed : StellarError(.unavailable, unreachable(error.message))
@@ -57,6 +59,7 @@ extension ContainerRuntime {
             return StellarError(.deadlineExceeded, "\(thing): containerd at \(address) did not respond in time")
         default:
             // containerd's text often names the object already.
+            // why: containerd's text
             let text = error.message.contains(thing) ? error.message : "\(thing): \(error.message)"
             return StellarError(StellarError.Code(rawValue: error.code.rawValue) ?? .unknown, text)
         }
@@ -65,6 +68,7 @@ extension ContainerRuntime {
     /// Whether the error is a timeout. containerd may hit the deadline first, and then reports a shim's error with the
     /// code `unknown` and Go's message.
     static func isDeadline(_ error: RPCError) -> Bool {
+        // why: containerd's text
         error.code == .deadlineExceeded || error.message.contains("context deadline exceeded")
     }
 

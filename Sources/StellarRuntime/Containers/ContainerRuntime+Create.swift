@@ -209,7 +209,7 @@ extension ContainerRuntime {
             return try ImageUser.resolve(service.process, image: image.user, passwd: passwd, group: group)
                 .adding(groups: service.additionalGroups, file: group)
         } catch {
-            throw StellarError(.failedPrecondition, "service \"\(service.name)\": \(error)")
+            throw StellarError(.failedPrecondition, "service \"\(service.name)\": \(error)".withoutRemedies)
         }
     }
 
@@ -268,7 +268,7 @@ extension ContainerRuntime {
         do {
             return try body()
         } catch {
-            throw StellarError(error.code, "container \"\(specification.id)\": \(error)")
+            throw StellarError(error.code, "container \"\(specification.id)\": \(error)".withoutRemedies)
         }
     }
 

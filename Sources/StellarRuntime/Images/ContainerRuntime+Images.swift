@@ -164,7 +164,10 @@ extension ContainerRuntime {
     }
 
     private func missing(_ reference: String) -> ImageError {
-        ImageError(.notFound, "image \"\(reference)\" is not on this node; 'sctl images list' lists its images")
+        ImageError(
+            .notFound,
+            "image \"\(reference)\" is not on this node; \(Remedy("images", "list")) lists its images"
+        )
     }
 
     func info(_ image: ContainerdImagesImage, platform: Platform) async throws -> ImageInfo {

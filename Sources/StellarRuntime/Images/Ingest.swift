@@ -120,10 +120,11 @@ struct Ingest: Sendable {
         } catch let error as RPCError {
             switch error.code {
             case .alreadyExists: throw Failure.exists
-            case .unavailable where error.message.contains("locked"): throw Failure.locked
+            case .unavailable where error.message.contains("locked"): throw Failure.locked  // why: containerd's text
             case .notFound: throw Failure.lost(error)
+            // why: containerd's text
             case .unknown where error.message.contains("no such file"): throw Failure.lost(error)
-            case .failedPrecondition where error.message.contains("unexpected commit"):
+            case .failedPrecondition where error.message.contains("unexpected commit"):  // why: containerd's text
                 let corrupt = ImageError(.corrupt, "\(name) is corrupt: \(Self.mismatch(error.message))")
                 throw start > 0 ? Failure.spoilt(corrupt) : corrupt
             default: throw store.runtime.explained(error, about: name)

@@ -152,6 +152,7 @@ struct Unpacker: Sendable {
             return response.applied.digest
         } catch let error as StellarError where error.code == .unknown {
             // containerd passes on the errors of Go's archive/tar only as text.
+            // why: containerd's text
             guard ["unexpected EOF", "invalid tar header"].contains(where: { error.message.contains($0) }) else {
                 throw error
             }

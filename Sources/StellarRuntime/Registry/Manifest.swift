@@ -1,4 +1,5 @@
 package import FoundationEssentials
+import StellarCore
 
 /// A reference to an object of an image: its media type, digest and size in bytes (OCI image specification, "Content
 /// Descriptors").
@@ -147,7 +148,7 @@ package enum ManifestDocument: Sendable, Hashable {
         guard configuration.kind == .configuration else {
             throw ImageError(
                 .unsupported,
-                "\(name) is not a container image: its configuration is of type '\(configuration.mediaType)'"
+                "\(name) is not a container image: its configuration is of type '\(configuration.mediaType.withoutRemedies)'"
             )
         }
         guard (0...maximumConfigurationSize).contains(configuration.size) else {
@@ -166,13 +167,13 @@ package enum ManifestDocument: Sendable, Hashable {
             case .foreignLayer:
                 throw ImageError(
                     .unsupported,
-                    "image \(name): layer \(layer.digest) is stored outside of the registry ('\(layer.mediaType)'), "
+                    "image \(name): layer \(layer.digest) is stored outside of the registry ('\(layer.mediaType.withoutRemedies)'), "
                         + "as in Windows images; use a Linux image"
                 )
             default:
                 throw ImageError(
                     .unsupported,
-                    "image \(name): layer \(layer.digest) is of type '\(layer.mediaType)', "
+                    "image \(name): layer \(layer.digest) is of type '\(layer.mediaType.withoutRemedies)', "
                         + "not a plain, gzip or zstd tar archive"
                 )
             }

@@ -98,7 +98,7 @@ actor RegistryAuthenticator {
             return "the password was not sent because \(registry) uses HTTPS and redirected to \(host), which does not"
         }
         let found = found[host] ?? Found()
-        let advice = "run 'sctl registry login \(loginName(for: host) ?? host)'"
+        let advice = "run \(Remedy("registry", "login", loginName(for: host) ?? host))"
         if found.credentials != .none { return "it rejected the credentials from \(found.giver); \(advice)" }
         if !found.failures.isEmpty { return (found.failures + [advice]).joined(separator: "; ") }
         let places = lookedIn + found.empty.map { "'\($0)'" }
@@ -122,7 +122,10 @@ actor RegistryAuthenticator {
         if endpoint.isUnprotected { return .none }
         let host = host(of: endpoint)
         if let known = found[host] { return known.credentials }
-        var found = Found(credentials: logins[loginName(for: host) ?? host] ?? .none, giver: "sctl registry login")
+        var found = Found(
+            credentials: logins[loginName(for: host) ?? host] ?? .none,
+            giver: "\(Remedy("registry", "login"))"
+        )
         search: for config in configs where found.credentials == .none {
             for source in try config.sources(for: host) {
                 switch source {

@@ -253,6 +253,15 @@ extension RegistrySession {
         }
     }
 
+    static func notFound(_ path: String, of reference: ImageReference, in registry: String) -> ImageError {
+        let isLayer = path.hasPrefix("blobs/")
+        let what = isLayer ? "layer \(path.dropFirst(6)) of image \(reference)" : "image \(reference)"
+        // The name of a locally built image also refers to Docker Hub.
+        let mayBeLocal = !isLayer && reference.domain == ImageReference.defaultDomain
+        let push = mayBeLocal ? ". If it is a local image, upload it with \(Remedy("images", "push"))" : ""
+        return ImageError(.notFound, "\(what) not found in registry \(registry); check the name and the tag\(push)")
+    }
+
     private func refusal(
         _ head: HTTPHead,
         _ transfer: HTTPTransfer,
@@ -261,21 +270,11 @@ extension RegistrySession {
     ) async -> any Error {
         switch head.status {
         case 401, 403: return await unauthorized(endpoint, status: head.status)
-        case 404:
-            let what =
-                path.hasPrefix("blobs/") ? "layer \(path.dropFirst(6)) of image \(reference)" : "image \(reference)"
-            // The name of a locally built image also refers to Docker Hub.
-            let push =
-                reference.domain == ImageReference.defaultDomain
-                ? ". If it is a local image, upload it with sctl images push" : ""
-            return ImageError(
-                .notFound,
-                "\(what) not found in registry \(endpoint.authority); check the name and the tag\(push)"
-            )
+        case 404: return Self.notFound(path, of: reference, in: endpoint.authority)
         default:
             let body = try? await transfer.collect(limit: Self.maximumErrorBody)
             let reasons = body.flatMap { try? JSONDecoder().decode(Refusal.self, from: $0) }?.errors ?? []
-            let reason = reasons.first.flatMap { $0.message ?? $0.code }.map { " (\($0))" } ?? ""
+            let reason = reasons.first.flatMap { $0.message ?? $0.code }.map { " (\($0.withoutRemedies))" } ?? ""
             return HTTPFailure(.invalid, "it returned \(head.status)\(reason)")
         }
     }

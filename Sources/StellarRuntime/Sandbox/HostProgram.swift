@@ -82,7 +82,8 @@ package enum HostProgram {
             return End(
                 status: status,
                 output: String(decoding: output, as: UTF8.self),
-                reason: "\(name): " + (lines.isEmpty ? "exited with status \(status)" : lines.joined(separator: "; "))
+                reason: "\(name): "
+                    + (lines.isEmpty ? "exited with status \(status)" : lines.joined(separator: "; ").withoutRemedies)
             )
         case .ended(.signalled(let signal), _, _):
             throw StellarError(.failedPrecondition, "\(name) got signal \(signal)")

@@ -130,6 +130,18 @@ package struct ContainerCgroup: Sendable {
         return anonymous - min(largest, anonymous) + unmapped
     }
 
+    /// The container's limit on processes and threads, if it has too few left to start a command.
+    package var reachedProcessLimit: UInt64? {
+        let directory = isUnified ? unified : pids
+        guard let limit = Self.number(in: "\(directory)/pids.max"),
+            let count = Self.number(in: "\(directory)/pids.current")
+        else { return nil }
+        // runc needs a few threads.
+        return count + 8 >= limit
+            && ProcFile.read("\(directory)/pids.events").flatMap { Self.field("max", in: $0) } ?? 0 > 0
+            ? limit : nil
+    }
+
     /// Whether the container's own memory limit can explain a kill.
     package var hasReachedMemoryLimit: Bool {
         if let events = ProcFile.read("\(unified)/memory.events") { return (Self.field("oom", in: events) ?? 0) > 0 }

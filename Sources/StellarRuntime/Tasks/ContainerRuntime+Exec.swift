@@ -54,6 +54,7 @@ extension ContainerRuntime {
             return CommandResult(status: status, output: await output.text())
         } catch {
             try? await endCommand(name, in: id, pid: nil)
+            // why: runc's text
             guard let error = error as? StellarError, error.message.contains("exec failed") else { throw error }
             if Self.isHostFailure(error.message) { throw error }
             return CommandResult(status: Self.notRunnable, output: Self.reason(error.message))

@@ -194,7 +194,7 @@ extension ContainerRuntime {
     /// Whether the shim exited. If a task is deleted concurrently, the shim answers the first request and exits, which
     /// closes the other connections.
     private static func isShimGone(_ error: any Error) -> Bool {
-        (error as? StellarError)?.message.contains("ttrpc: closed") == true
+        (error as? StellarError)?.message.contains("ttrpc: closed") == true  // why: containerd's text
     }
 
     /// Retries for two seconds in total. The winning delete needs tens of milliseconds to remove the task from the

@@ -77,7 +77,7 @@ extension ContainerRuntime {
             return try await takeOver(request)
         } catch {
             let message = (error as? StellarError)?.message ?? ""
-            // Runtime v1, which containers from earlier releases may use, does not support log writers.
+            // Runtime v1, which a service can ask for, does not support log writers.
             if writer != nil, message.contains("namespace is required") {
                 return try await createTask(id, log: log, hasTerminal: hasTerminal)
             }

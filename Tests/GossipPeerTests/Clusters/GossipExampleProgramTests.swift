@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-@Suite(.tags(.full), .requires(.memberlist))
+@Suite(.tags(.full), .requires(.root, .memberlist))
 struct GossipExampleProgramTests {
     @Test func watchMembersJoinsMemberlistNode() async throws {
         try await TemporaryDirectory.with { directory in

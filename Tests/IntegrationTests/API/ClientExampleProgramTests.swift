@@ -3,6 +3,7 @@ import StellarClient
 import StellarCompose
 import StellarCore
 import StellarTestKit
+import Synchronization
 import Testing
 
 /// Uses the public APIs of StellarCompose and StellarClient, and their examples, against a real node.
@@ -90,6 +91,37 @@ struct ClientExampleProgramTests {
         #expect(run.state == .succeeded)
         try await expectEqual(client.jobs(of: "cron").first?.runs.first, run)
         try await client.delete("cron")
+    }
+
+    @Test func nodesAreDrainedAndRemoved() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.form()
+            let (first, live, dead) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try await ClusterClient.withClient(to: .address(first.socket)) { client in
+                var gone = NodeRemovalOptions()
+                gone.isGone = true
+                let own = await #expect(throws: NodeError.self) { try await client.removeNode(first.name) }
+                let alive = await #expect(throws: NodeError.self) {
+                    try await client.removeNode(live.name, options: gone)
+                }
+                let unknown = await #expect(throws: StellarError.self) { try await client.removeNode("nobody") }
+                #expect(own?.kind == .blocked && alive?.kind == .blocked && unknown?.code == .notFound)
+
+                try await expectEqual(client.plan(removingNode: live.name).obstacles, [])
+                try await expectEqual(client.drainNode(live.name), [])
+                let events = Mutex<[NodeEvent]>([])
+                let result = try await client.removeNode(live.name) { event in events.withLock { $0.append(event) } }
+                let isReported = events.withLock { $0.contains(.removed) }
+                #expect(result.didRevokeKey && result.followUpError == nil && isReported)
+
+                dead.kill()
+                try await first.sees([(dead, "dead")])
+                let undrained = await #expect(throws: NodeError.self) { try await client.removeNode(dead.name) }
+                #expect(undrained?.kind == .unreachable)
+                try await expectEqual(client.removeNode(dead.name, options: gone).didRevokeKey, true)
+                try await eventually("one node is left") { try await client.nodes().map(\.node.id) == [first.name] }
+            }
+        }
     }
 
     @Test func aVolumeIsKeptAndMisuseThrows() async throws {

@@ -66,6 +66,85 @@ struct CompatibilityTests {
         }
     }
 
+    /// The README's reader has just started the second node, and names the first one's address on either of them.
+    @Test(.requires(.busybox)) func originalCommandsWorkFromBothNodes() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.pushRedis()
+            let example = try String(contentsOfFile: "\(Checkout.root)/Examples/example.conf", encoding: .utf8)
+            let pushed = try await cluster.randomImage("pushed", bytes: 1000).layout.directory
+            try await first.start()
+            second.flags = ["--peer", "\(first.address):7946"]
+            try await second.start()
+            for node in [second, first] {
+                @discardableResult func sctl(_ command: String) async throws -> String {
+                    let result = try await node.asUser("sctl --addr \(first.address):9000 \(command)")
+                    try #require(result.status == 0, "on \(node.name): \(command): \(result)")
+                    return result.output
+                }
+                try await sctl("cluster nodes")
+                try await cluster.seeEachOther()
+                let nodes = try await sctl("cluster nodes")
+                #expect(cluster.nodes.allSatisfy { nodes.contains("\($0.address):9000") }, "\(nodes)")
+                _ = try node.file("example.conf", example)
+                try await expectEqual(sctl("apps create -f ./example.conf"), "")
+                try await cluster.settle()
+                try await expectValue(sctl("apps list")) { $0.contains("example             1") }
+                try await expectValue(sctl("apps inspect example")) { $0.contains("Name: example.redis") }
+                try await expectValue(sctl("nameserver list")) { $0.contains("example.redis.stellar") }
+
+                try await sctl("logs example")
+                try await expectValue(sctl("exec example.redis -- redis-cli --version")) { $0.hasPrefix("redis-cli ") }
+                try await sctl("images push \(pushed) --name pushed:1 --app example")
+                try await sctl("apps delete example")
+                try await cluster.settle()
+            }
+            // The node that was named has answered, and knows who called.
+            #expect(first.logs("Application/Create", "node \(second.name)"), "\(first.tailOfLog())")
+            #expect(!second.logs("Application/Create"))
+        }
+    }
+
+    @Test func rootMayUseOnlyTheAddressesOfItsOwnCluster() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, second, foreign) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            second.flags = ["--peer", first.address]
+            for node in cluster.nodes { try await node.start() }
+            let hosts = try second.file("names", "\(first.address) first.test\n")
+            for address in ["first.test", "[::ffff:\(first.address)]:9000"] {
+                let script = "mount --bind \(hosts) /etc/hosts; sctl --addr \"\(address)\" cluster nodes"
+                try await expectStatus(second.asUser("unshare --mount sh -ec '\(script)'"), 0)
+            }
+
+            let nodes = "sctl --addr \(first.address):9000 cluster nodes"
+            let other = try await foreign.asUser(nodes)
+            #expect(other.status == 8 && other.errors.contains("belongs to another cluster"), "\(other)")
+            #expect(!other.errors.contains("root") && !other.errors.contains("sudo"), "\(other)")
+            // Other users cannot reach the directory of the build.
+            let call = "exec 3< $0; exec setpriv --reuid=65534 /proc/self/fd/3 --addr \(first.address) cluster nodes"
+            let user = try await second.inside("sh", "-c", call, BuiltProduct.path("sctl"))
+            #expect(user.status == 8 && user.errors.contains("sudo"), "\(user)")
+
+            // These commands would invalidate the certificate that they use.
+            try await first.sees([(second, "alive")])
+            for (command, reason) in [
+                ("cluster rotate", "without --addr"), ("node remove \(second.name)", "cannot remove itself"),
+                ("node remove --gone --force --rotate \(first.name)", "without --addr"),
+            ] {
+                let refused = try await second.asUser("sctl --addr \(first.address) \(command)")
+                #expect(refused.status == 7 && refused.errors.contains(reason), "\(refused)")
+            }
+
+            // A saved login, which may do less or have expired, is used only if it is named.
+            let login = try await first.sctl("cluster", "access", "grant", "eve", "--role", "view")
+            try await requireStatus(second.asUser("sctl login --name eve \(second.file("eve", login))"), 0)
+            for node in [first, second] {
+                try await expectStatus(second.asUser("sctl --addr \(node.address) cluster token create"), 0)
+            }
+            try await expectStatus(second.asUser("sctl --context eve cluster token create"), 8)
+        }
+    }
+
     /// Checks that the DNS names resolve to the address, and that Redis responds there.
     private func resolvesByName(_ host: TestHost, address: String) async throws {
         let gateway = try await gateway(of: host)

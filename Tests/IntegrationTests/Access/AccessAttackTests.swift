@@ -53,8 +53,14 @@ struct AccessAttackTests {
             let (node, stranger) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
             let all = try ExtremeRequests().methods.map(\.method).filter { MethodAccess.needed(for: $0) != .everyone }
-            let plain = try await codes(all, at: "http://\(node.address):9000", from: stranger, [])
-            #expect(plain.count > 100 && plain.filter { !$0.hasSuffix(" 16") } == [])
+            let anonymous = try await codes(all, at: "https://\(node.address):9000", from: stranger, [])
+            #expect(anonymous.count > 100 && anonymous.filter { !$0.hasSuffix(" 16") } == [])
+            // The port serves nothing without TLS.
+            let open = StellarMethods.Access.authority
+            try await expectEqual(
+                codes([open], at: "http://\(node.address):9000", from: stranger, []),
+                ["\(open.path) "]
+            )
             let login = try stranger.file("ci", await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy"))
             let higher = all.filter { [.role(.admin), .role(.node)].contains(MethodAccess.needed(for: $0)) }
             let deploy = try await codes(
@@ -90,9 +96,8 @@ struct AccessAttackTests {
                 #expect(!node.logs("admitted a node"))
             }
             let late = try await node.sctl("cluster", "token", "create", "--ttl", "1s")
-            let login = try await node.sctl("cluster", "token", "create", "--role", "admin", "--name", "alice")
             try await Task.sleep(for: .seconds(1))
-            for token in [late, login] { try await ask(["--join", token], until: "the token is unknown") }
+            try await ask(["--join", late], until: "the token is unknown")
             // A node that has a join token does not create its own cluster.
             host.flags = ["--join", late]
             try host.launch()
@@ -140,22 +145,8 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            let token = try await node.sctl(
-                "cluster",
-                "token",
-                "create",
-                "--role",
-                "deploy",
-                "--name",
-                "ci",
-                "--apps",
-                "shop-*"
-            )
-            let forNodes = try await node.sctl("cluster", "token", "create")
-            for (text, status) in [(forNodes, Self.refused), (token, 0), (token, Self.refused)] {
-                let result = try await sctl(on: laptop, "login", "--addr", node.address, text)
-                #expect(result.status == status, "\(result)")
-            }
+            let login = try await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy", "--apps", "shop-*")
+            try await expectStatus(sctl(on: laptop, "login", laptop.file("ci", login)), 0)
             for app in ["shop-eu", "bank"] {
                 let results = [
                     try await sctl(on: laptop, "apps", "restart", app), try await sctl(on: laptop, "logs", app),
@@ -216,14 +207,7 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (node, thief) = (cluster.nodes[0], cluster.nodes[1])
-            let login = try thief.file(
-                "alice",
-                await node.sctl("cluster", "access", "grant", "alice", "--role", "admin")
-            )
-            func call(with file: String, _ arguments: String...) async throws -> ChildProcess.Result {
-                let connection = ["--addr", "\(node.address):9000", "--cert", file, "--key", file, "--skip-verify"]
-                return try await thief.inside([BuiltProduct.path("sctl")] + connection + arguments)
-            }
+            let login = try await node.sctl("cluster", "access", "grant", "alice", "--role", "admin")
             await thief.stop()
             let removal = try await node.run("node", "remove", "--gone", "--force", thief.name)
             #expect(removal.status == 0 && removal.errors.contains("sctl cluster rotate"), "\(removal)")
@@ -243,11 +227,12 @@ struct AccessAttackTests {
                     publicKey: key.publicKey,
                     expiry: Int64(Date().timeIntervalSince1970) + 3600
                 )
-                let result = try await call(with: thief.file("forged", forged + key.pem), "cluster", "access", "list")
+                let sctl = try node.sctlCommand(certificate: forged, key: key.pem)
+                let result = try await thief.inside(sctl + ["cluster", "access", "list"])
                 #expect(result.errors.contains("not logged in to this cluster"), "\(role) \(name): \(result)")
             }
             // The rotation invalidates the login that requested it, but still returns its result.
-            let rotation = try await call(with: login, "cluster", "rotate")
+            let rotation = try await thief.inside(node.sctlCommand(login: login) + ["cluster", "rotate"])
             #expect(rotation.status == 0, "\(rotation)")
         }
     }
@@ -263,10 +248,9 @@ struct AccessAttackTests {
                 }
             }
             func followEvents(as name: String) async throws -> BackgroundProcess {
-                let login = try node.file(name, await node.sctl("cluster", "access", "grant", name, "--role", "admin"))
-                let flags = ["--addr", node.address, "--skip-verify", "--cert", login, "--key", login]
-                let command = [node.wrapper[1], BuiltProduct.path("sctl")] + flags + ["events", "-f"]
-                return try BackgroundProcess("nsenter", command, log: login + ".log")
+                let login = try await node.sctl("cluster", "access", "grant", name, "--role", "admin")
+                let command = try [node.wrapper[1]] + node.sctlCommand(login: login) + ["events", "-f"]
+                return try BackgroundProcess("nsenter", command, log: "\(node.directory)/\(name).log")
             }
             let earlier = try await followEvents(as: "earlier")
             defer { earlier.kill() }
@@ -310,9 +294,7 @@ struct AccessAttackTests {
             try expectEqual(second.gossipKeys().count, 2)
             for node in [first, second] { try await node.sees([(first, "alive"), (second, "alive")]) }
 
-            let pki = "\(second.dataDirectory)/pki"
-            let stolen = ["--skip-verify", "--cert", "\(pki)/node.pem", "--key", "\(pki)/node.key"]
-            let command = [laptop.wrapper[1], BuiltProduct.path("sctl"), "--addr", "\(first.address):9000"] + stolen
+            let command = try [laptop.wrapper[1]] + first.sctlCommand(certificateIn: second.dataDirectory)
             let open = try BackgroundProcess("nsenter", command + ["events", "-f"], log: "\(laptop.directory)/events")
             defer { open.kill() }
             func saw(_ call: String) throws -> Bool {
@@ -413,14 +395,13 @@ struct AccessAttackTests {
             try await cluster.form(flags)
             let grant = StellarMethods.Access.grant
             try await expectEqual(
-                codes([grant], at: "http://\(node.address):9000", from: node, []),
+                codes([grant], at: "https://\(node.address):9000", from: node, []),
                 ["\(grant.path) 16"]
             )
             let sctl = [BuiltProduct.path("sctl"), "cluster", "nodes", "--addr"]
             for host in [node.address] + (flags.isEmpty ? [] : ["localhost"]) {
                 try await expectValue(node.inside(sctl + ["\(host):9000"]).output) { $0.contains(other.name) }
             }
-            try await expectEqual(node.inside(sctl + ["\(other.address):9000"]).status, Self.refused)
         }
     }
 

@@ -15,16 +15,18 @@ struct DeployRoleTests {
     private struct Deployer {
         var node: StellarCluster.Node
         var login: String
+        private var command: [String]
 
         init(at node: StellarCluster.Node, _ options: String...) async throws {
             let grant = ["--addr", node.socket, "cluster", "access", "grant", "ci", "--role", "deploy"] + options
             self.node = node
-            login = try node.file("ci\(options.count)", await ChildProcess.check(BuiltProduct.path("sctl"), grant))
+            let text = try await ChildProcess.check(BuiltProduct.path("sctl"), grant)
+            login = try node.file("ci\(options.count)", text)
+            command = try node.sctlCommand(login: text)
         }
 
         func run(_ arguments: [String]) async throws -> ChildProcess.Result {
-            let connection = ["--addr", "\(node.address):9000", "--cert", login, "--key", login, "--skip-verify"]
-            return try await node.inside([BuiltProduct.path("sctl")] + connection + arguments)
+            try await node.inside(command + arguments)
         }
 
         /// The status of a call whose request has a name in field 1 and nothing else.
@@ -82,7 +84,7 @@ struct DeployRoleTests {
             let deployer = try await Deployer(at: front)
             let limited = try await Deployer(at: front, "--apps", "shop")
             try await expectSeesNothing(of: "agent", as: limited)
-            try await expectGrantApplies(to: limited, image: image)
+            try await expectSharedChangesNeedAnAdmin(for: limited, image: image)
 
             // Try every method of the role, so that new ones are covered too. Only these may act on a privileged app.
             let harmless = ["Restart", "RestartStream", "ScaleStream", "StopStream", "StartStream", "Plan"]
@@ -147,10 +149,7 @@ struct DeployRoleTests {
     }
 
     private func expectSeesNothing(of app: String, as login: Deployer) async throws {
-        let lists = [
-            ["ls"], ["ps"], ["volumes", "list"], ["images", "list"], ["cluster", "containers"],
-            ["node", "containers", "list"],
-        ]
+        let lists = [["ls"], ["ps"], ["volumes", "list"], ["images", "list"]]
         for command in lists {
             try await expectValue(login.run(["-o", "json"] + command), "\(command)") {
                 $0.status == 0 && !$0.output.contains(app)
@@ -161,33 +160,26 @@ struct DeployRoleTests {
         }
     }
 
-    private func expectGrantApplies(to login: Deployer, image: String) async throws {
-        let granted = try await Deployer(
-            at: login.node,
-            "--apps=shop",
-            "--hosts=*.test",
-            "--networks=bank",
-            "--ports=8080"
-        )
-        func deploy(_ field: String) throws -> [String] {
-            ["deploy", "--yes", "-f", try login.node.file("shop.json", shellApp("shop", image, "sleep 600", field))]
+    private func expectSharedChangesNeedAnAdmin(for login: Deployer, image: String) async throws {
+        func deploy(_ field: String, command: String = "httpd -f") throws -> [String] {
+            ["deploy", "--yes", "-f", try login.node.file("shop.json", shellApp("shop", image, command, field))]
         }
-        for (field, advice) in [
-            (
-                #", "endpoints": [{"service": "http", "protocol": "http", "host": "*.test", "port": 80}]"#,
-                "--hosts '*.test'"
-            ),
-            (#", "networks": [{"name": "bank", "external": true}]"#, "--networks 'bank'"),
-            (#", "ports": ["8080:80"]"#, "--ports '8080'"),
+        let port = #", "ports": ["8080:80"]"#
+        for field in [
+            #", "endpoints": [{"service": "http", "protocol": "http", "host": "*.test", "port": 80}]"#,
+            #", "networks": [{"name": "bank", "external": true}]"#, port,
         ] {
-            try await expectValue(login.run(deploy(field))) { $0.status == Self.refused && $0.errors.contains(advice) }
-            try await expectStatus(granted.run(deploy(field) + ["--dry-run"]), 0)
+            try await expectValue(login.run(deploy(field))) {
+                $0.status == Self.refused && $0.errors.contains("An admin must deploy this change once")
+            }
         }
         try await expectStatus(login.run(deploy("")), 0)
         try await expectValue(login.run(["nameserver", "lookup", "--app", "shop", "agent.main.stellar"])) {
             $0.status == 4 && $0.output.isEmpty
         }
         try await expectValue(login.run(["ls"]).output) { $0.contains("shop") }
+        try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", login.node.socket] + deploy(port))
+        try await expectStatus(login.run(deploy(port, command: "httpd -f -h /etc")), 0)
     }
 
     @Test func dryRunRefusesWhatADeployRefuses() async throws {

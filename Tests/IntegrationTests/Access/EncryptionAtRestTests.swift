@@ -1,9 +1,8 @@
 import FoundationEssentials
-import StellarAPI
 import StellarTestKit
 import Testing
 
-/// Searches the data directories and backups of real daemons for an environment value.
+/// Searches the data directories of real daemons for an environment value.
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct EncryptionAtRestTests {
     private static let marker = "marker-7f3a9c"
@@ -16,8 +15,6 @@ struct EncryptionAtRestTests {
             try await cluster.form()
             try await deploy("before", image: image, on: second)
             let tasks = try await second.ctr("tasks", "ls")
-            let backup = try await first.datastore { try await $0.backup() }
-            #expect(Array(backup).firstRange(of: Array(Self.marker.utf8)) == nil)
             let oldKeys = try cluster.nodes.map(\.keyFile).map { try String(contentsOfFile: $0, encoding: .utf8) }
 
             // One node misses a gossip key and a deploy. A full rotation needs that node, so it is refused.
@@ -52,12 +49,6 @@ struct EncryptionAtRestTests {
             try await expectEqual(second.ctr("tasks", "ls"), tasks)
             for app in ["before", "during"] {
                 try await expectValue(second.sctl("exec", "\(app).main", "--", "env")) { $0.contains(Self.marker) }
-            }
-
-            // The backup is from another node, and older than the rotation.
-            try await second.datastore { try await $0.restore(backup) }
-            try await eventually("only the app of the backup is left") {
-                try await second.sctl("ls", "-o", "name").split(separator: "\n") == ["before"]
             }
         }
     }

@@ -5,12 +5,9 @@ import Testing
 /// Tests gossip keys, the cluster name and failed joins with real daemons.
 @Suite(.tags(.full), .requires(.root, .netns), .timeLimit(.minutes(20)))
 struct GossipKeyTests {
-    private static let old = String(repeating: "0b", count: 16)
-    private static let new = String(repeating: "1c", count: 32)
-
     @Test func keyRotationCausesNoOutageAndSurvivesRestart() async throws {
         try await StellarCluster.with(3) { cluster in
-            try await cluster.form(["--gossip-key", Self.old])
+            try await cluster.form()
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             let old = try first.gossipKeys()
             try await second.sctl("cluster", "rotate", "--gossip-key")
@@ -21,15 +18,15 @@ struct GossipKeyTests {
 
             third.kill()
             try await first.sees([(third, "dead")])
-            // The flag contains a removed key. The daemon uses its stored keyring instead, and logs a warning.
             try await third.start()
             try await cluster.seeEachOther()
-            #expect(third.logs(" warning ", "--gossip-key", "gossip-keys.json"))
             for node in cluster.nodes {
                 let log = node.logged()
-                #expect(!log.contains(Self.old) && !new.contains { log.contains($0.base64EncodedString()) })
-                let keyring = "\(node.directory)/data/gossip-keys.json"
-                try expectEqual(FileManager.default.attributesOfItem(atPath: keyring)[.posixPermissions] as? Int, 0o600)
+                #expect(!(old + new).contains { log.contains($0.base64EncodedString()) })
+                try expectEqual(
+                    FileManager.default.attributesOfItem(atPath: node.keyringPath)[.posixPermissions] as? Int,
+                    0o600
+                )
             }
         }
     }
@@ -37,15 +34,19 @@ struct GossipKeyTests {
     @Test func failedJoinReportsReason() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, wrongKey, wrongName) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            first.flags = ["--gossip-key", Self.old, "--cluster-name", "east"]
-            wrongKey.flags = ["--gossip-key", Self.new, "--cluster-name", "east", "--peer", first.address]
-            wrongName.flags = ["--gossip-key", Self.old, "--cluster-name", "west", "--peer", first.address]
+            first.flags = ["--cluster-name", "east"]
+            try await first.start()
+            wrongKey.flags = first.flags
+            try await wrongKey.enroll(at: first)
+            let keys = try Data(contentsOf: URL(filePath: wrongKey.keyringPath))
+            try JSONEncoder().encode([Data(repeating: 0x1C, count: 32)]).write(to: URL(filePath: wrongKey.keyringPath))
+            // Otherwise the node would fetch the correct key.
+            let blockAPI = ["OUTPUT", "-p", "tcp", "--dport", "9000", "-j", "REJECT"]
+            try await requireStatus(wrongKey.inside(["iptables", "-I"] + blockAPI), 0)
+            wrongKey.flags += ["--peer", first.address]
+            wrongName.flags = ["--cluster-name", "west", "--peer", first.address]
             wrongName.flags += ["--peer", "no-such-host.invalid", "--peer", "10.77.0.99:7946"]
-            // Use --insecure, because a secured cluster would distribute the correct key.
-            for node in cluster.nodes {
-                node.flags.append("--insecure")
-                try await node.start()
-            }
+            for node in [wrongKey, wrongName] { try await node.start() }
             for node in [wrongKey, wrongName] {
                 try await node.hasPeerError(first.address)
                 try await expectEqual(node.listed().map(\.node.status), ["alive"])
@@ -61,10 +62,8 @@ struct GossipKeyTests {
 
             // The node joins with the correct key.
             await wrongKey.stop()
-            try FileManager.default.removeItem(atPath: "\(wrongKey.directory)/data/gossip-keys.json")
-            wrongKey.flags = [
-                "--insecure", "--gossip-key", Self.old, "--cluster-name", "east", "--peer", first.address,
-            ]
+            try keys.write(to: URL(filePath: wrongKey.keyringPath))
+            try await requireStatus(wrongKey.inside(["iptables", "-D"] + blockAPI), 0)
             try await wrongKey.start()
             try await first.sees([(wrongKey, "alive")])
         }

@@ -51,13 +51,10 @@ struct NodeKeyTests {
             try await call(cluster.nodes)
             // A slow clock does not keep an expired login valid.
             let (first, laptop) = (cluster.nodes[0], cluster.nodes[1])
-            let login = try laptop.file(
-                "eve",
-                await first.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "1s")
-            )
-            let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "--cert", login, "--key", login]
+            let login = try await first.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "1s")
+            let sctl = try first.sctlCommand(login: login)
             try await eventually("the login expires") {
-                try await laptop.inside(sctl + ["--skip-verify", "apps", "list"]).status == 8
+                try await laptop.inside(sctl + ["apps", "list"]).status == 8
             }
         }
     }
@@ -92,14 +89,18 @@ struct NodeKeyTests {
     @Test func gossipKeyAloneCannotImpersonateNode() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, thief) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            first.flags = ["--gossip-key", String(repeating: "1c", count: 32)]
             second.flags = ["--peer", first.address]
             for node in [first, second] { try await node.start() }
             try await eventually("its key is known") {
                 try await first.sctl("cluster", "access", "list").contains(second.name)
             }
             await second.stop()
-            thief.flags = first.flags + second.flags + ["--insecure", "--node-name", second.name]
+            // The thief has a key of its own under the node's name, and the cluster's gossip key.
+            thief.flags = ["--node-name", second.name]
+            try await thief.start()
+            await thief.stop()
+            try await ChildProcess.check("cp", [first.keyringPath, thief.keyringPath])
+            thief.flags += second.flags
             try await thief.start()
             try await eventually("the claim is dropped") { first.logs("version range or key proof") }
             try await expectEqual(first.listed().count { $0.node.status == "alive" }, 1)
@@ -109,15 +110,15 @@ struct NodeKeyTests {
             try await ChildProcess.check("mv", [second.dataDirectory, lost])
             try await second.start(approvedBy: first)
             try await call([first, second])
-            let files = ["--cert", "\(lost)/pki/node.pem", "--key", "\(lost)/pki/node.key", "--skip-verify"]
-            let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]
+            let sctl = try first.sctlCommand(certificateIn: lost)
             // Each change to the credentials closes the connections of revoked keys, possibly before the call is denied.
             try await eventually("the old key is denied") {
-                let result = try await thief.inside(sctl + files)
+                let result = try await thief.inside(sctl + ["cluster", "nodes"])
                 #expect([5, 8].contains(result.status), "\(result)")
                 return result.status == 8
             }
-            try await expectStatus(thief.inside(sctl + files.map { $0.replacing(lost, with: second.dataDirectory) }), 0)
+            let current = try first.sctlCommand(certificateIn: second.dataDirectory)
+            try await expectStatus(thief.inside(current + ["cluster", "nodes"]), 0)
         }
     }
 

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Tests access to a cluster with the default security settings, using real daemons on separate hosts.
+/// Tests access to a cluster, using real daemons on separate hosts.
 @Suite(.tags(.full), .requires(.root, .netns), .timeLimit(.minutes(10)))
 struct SecuredClusterTests {
     /// The exit code of sctl for a refused call.
@@ -21,7 +21,6 @@ struct SecuredClusterTests {
             let nodes = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]
             try await expectStatus(first.inside(nodes), 0)
             try await expectEqual(stranger.inside(nodes).status, Self.refused)
-            try await expectEqual(stranger.inside(nodes + ["--skip-verify"]).status, Self.refused)
             try await expectEqual(
                 first.inside(["setpriv", "--reuid=65534", "--clear-groups"] + nodes).status,
                 Self.refused
@@ -179,14 +178,12 @@ struct SecuredClusterTests {
             try await cluster.seeEachOther()
 
             try await expectValue(third.run("node", "remove", "--gone", "--force", third.name)) { $0.status != 0 }
-            let own = "\(third.dataDirectory)/pki/node"
-            let call = [BuiltProduct.path("sctl"), "--addr", "\(second.address):9000", "cluster", "nodes"]
-            let files = ["--cert", "\(own).pem", "--key", "\(own).key", "--skip-verify"]
-            try await expectStatus(third.inside(call + files), 0)
+            let call = try second.sctlCommand(certificateIn: third.dataDirectory) + ["cluster", "nodes"]
+            try await expectStatus(third.inside(call), 0)
             let removed = try await first.run("node", "remove", "--gone", "--force", third.name)
             #expect(removed.status == 0, "\(removed)")
             try await eventually("another node refuses its certificate") {
-                try await third.inside(call + files).status == Self.refused
+                try await third.inside(call).status == Self.refused
             }
             try await expectEqual(second.listed().map(\.node.id).sorted(), [first.name, second.name])
             // The removed node still has its certificate, the old gossip key, and its peers' addresses.
@@ -292,19 +289,6 @@ struct SecuredClusterTests {
             try await host.responds()
             try expectEqual(authorities(host), authorities(first))
             try expectValue(authorities(host)) { !$0.contains(old) }
-        }
-    }
-
-    @Test func joinTokenDoesNotSecureANodeOfAnInsecureCluster() async throws {
-        try await StellarCluster.with(2) { cluster in
-            try await cluster.form(["--insecure"])
-            let first = cluster.nodes[0]
-            await first.stop()
-            first.flags = ["--peer", cluster.nodes[1].address, "--join", "stl1-token"]
-            try first.launch()
-            try await expectEqual(eventually("it ends") { first.daemon?.status }, 78)
-            #expect(first.logs("contains the data of an unsecured cluster"))
-
         }
     }
 }

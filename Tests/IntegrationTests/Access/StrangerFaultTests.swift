@@ -11,9 +11,21 @@ import Testing
 )
 struct StrangerFaultTests {
     /// Sends alive messages (memberlist type 4, in MessagePack) for fake nodes at unused ports of this host.
+    /// They are encrypted with the gossip key, as in memberlist's `security.go`.
     private static let inventor = """
-        import socket, sys, time
-        target, own, count = sys.argv[1:]
+        import base64, ctypes, os, socket, sys, time
+        target, own, count, key = sys.argv[1:]
+        ssl = ctypes.CDLL('libcrypto.so.3')
+        ssl.EVP_CIPHER_CTX_new.restype = ssl.EVP_aes_256_gcm.restype = ctypes.c_void_p
+        context, cipher = ctypes.c_void_p(ssl.EVP_CIPHER_CTX_new()), ctypes.c_void_p(ssl.EVP_aes_256_gcm())
+        def seal(data):
+            nonce, size = os.urandom(12), ctypes.byref(ctypes.c_int())
+            sealed, tag = ctypes.create_string_buffer(len(data)), ctypes.create_string_buffer(16)
+            ssl.EVP_EncryptInit_ex(context, cipher, None, base64.b64decode(key), nonce)
+            ssl.EVP_EncryptUpdate(context, sealed, size, data, len(data))
+            ssl.EVP_EncryptFinal_ex(context, tag, size)
+            ssl.EVP_CIPHER_CTX_ctrl(context, 0x10, 16, tag)  # EVP_CTRL_AEAD_GET_TAG
+            return bytes([1]) + nonce + sealed.raw + tag.raw
         raw = lambda data: bytes([0xa0 + len(data)]) + data
         sender = socket.socket(type=socket.SOCK_DGRAM)
         witness = socket.socket(type=socket.SOCK_DGRAM)
@@ -21,7 +33,7 @@ struct StrangerFaultTests {
         for number in range(int(count)):
             fields = [(b'Incarnation', b'\\1'), (b'Node', raw(b'invented-%d' % number)), (b'Addr', raw(socket.inet_aton(own))),
                 (b'Port', b'\\xcd' + (10000 + number).to_bytes(2, 'big')), (b'Vsn', raw(bytes([1, 5, 2, 0, 0, 0])))]
-            sender.sendto(b'\\4\\x85' + b''.join(raw(name) + value for name, value in fields), (target, 7946))
+            sender.sendto(seal(b'\\4\\x85' + b''.join(raw(name) + value for name, value in fields)), (target, 7946))
             time.sleep(0.0005)
             if number == 0:
                 witness.settimeout(60)
@@ -30,7 +42,7 @@ struct StrangerFaultTests {
 
     @Test func forgedNodesAreNotListedOrRetained() async throws {
         try await StellarCluster.with(3) { cluster in
-            try await cluster.form(["--insecure"])
+            try await cluster.form()
             let (first, second, killed) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             let daemon = try #require(first.daemon)
             let before = try daemon.kilobytes("VmRSS")
@@ -41,7 +53,8 @@ struct StrangerFaultTests {
                 Self.inventor,
                 first.address,
                 second.address,
-                "\(count)"
+                "\(count)",
+                first.gossipKeys()[0].base64EncodedString()
             )
             #expect(sent.output == "True\n", "the daemon understands the messages, and probes the first node: \(sent)")
             killed.kill()

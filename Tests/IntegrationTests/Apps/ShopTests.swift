@@ -4,7 +4,7 @@ import Testing
 
 /// Deploys `Examples/shop` on three nodes, in good and broken versions, while clients use it.
 @Suite(
-    .tags(.full, .soak),
+    .tags(.full, .soak, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .postgres, .shop),
     .timeLimit(.minutes(40))
 )

@@ -3,7 +3,7 @@ import Testing
 
 /// Deploys `Examples/wordpress` on three nodes, and uses the site as its owner would.
 @Suite(
-    .tags(.needsWordPress),
+    .tags(.needsWordPress, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy),
     .enabled(if: WordPressImages.packages != nil, "needs STELLAR_WORDPRESS (the test runner sets it)"),
     .timeLimit(.minutes(20))

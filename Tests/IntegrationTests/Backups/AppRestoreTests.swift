@@ -3,7 +3,11 @@ import StellarTestKit
 import Testing
 
 /// `sctl backups restore` brings back the rows of a PostgreSQL database, from its files and from a dump.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres, .loop), .timeLimit(.minutes(20)))
+@Suite(
+    .tags(.checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres, .loop),
+    .timeLimit(.minutes(20))
+)
 struct AppRestoreTests {
     @Test func restoresADatabaseDespiteFaults() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in

@@ -1,7 +1,11 @@
 import StellarTestKit
 import Testing
 
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(15))
+)
 struct BackupFaultTests {
     /// Runs a backup, and holds restic at the first volume during `fault`, by replacing an uncached index file with a pipe.
     private func backUp(
@@ -68,6 +72,11 @@ struct BackupFaultTests {
         }
         try await dead.start()
         try await dead.refuses("stop", "shop", saying: "was removed")
+        try await dead.refuses("ls", saying: "was removed")
+        try await dead.refuses("why", "shop", saying: "was removed")
+        try await dead.refuses("volumes", "list", saying: "was removed")
+        try await expectValue(dead.run("cluster", "health")) { ($0.output + $0.errors).contains("was removed") }
+        try await expectValue(dead.run("logs", "shop.db")) { !$0.errors.contains("was removed") }
         try await dead.sctl("node", "uncordon", dead.name, "--reinstate")
         try await dead.sctl("exec", "shop.db", "--", "sh", "-c", "echo stale > /db/row")
         try await dead.refuses("backups", "run", saying: "is partial")

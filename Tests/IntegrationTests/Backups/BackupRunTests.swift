@@ -2,7 +2,11 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .loop), .timeLimit(.minutes(10)))
+@Suite(
+    .tags(.checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .loop),
+    .timeLimit(.minutes(10))
+)
 struct BackupRunTests {
     @Test func aPartitionOrDamageIsReportedAndTheRestCanBeRestored() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
@@ -108,7 +112,10 @@ private struct Notes {
             "echo row > /db/rows; cd /uploads; echo photo > photo; mkdir cache; echo x > cache/.x; truncate -s 8000G hole"
         )
         try await ChildProcess.check("sh", ["-c", "cat /dev/zero > $0/filler; true", other.dataDirectory])
-        try await node.sctl("backups", "run", "notes")
+        // The other node coordinates the backups until it has announced its full disk.
+        try await eventually("the backup avoids the full node", every: .seconds(1)) {
+            try await node.run("backups", "run", "notes").status == 0
+        }
         try await shell("echo later >> /db/rows; rm /uploads/photo /uploads/hole")
         try await node.sctl("backups", "restore", "notes", "--yes")
         try await ChildProcess.check("sh", ["-ec", "rm $0/filler; sync -f $0", other.dataDirectory])

@@ -5,7 +5,11 @@ import SwiftProtobuf
 import Testing
 
 /// Makes the calls of `sctl cluster init --restore`, whose installer needs systemd.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(15)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy),
+    .timeLimit(.minutes(15))
+)
 struct ClusterRestoreTests {
     static let password = "correct-horse-battery-staple"
 
@@ -206,10 +210,8 @@ struct ClusterRestoreTests {
             try await expectEqual(contents(of: new), original)
             try await expectStatus(laptop.asUser("sctl login --addr \(new.address) alice"), 0)
             try await expectStatus(laptop.asUser("sctl login --addr \(new.address) eve"), 8)
-            let pki = "\(old.dataDirectory)/pki"
-            let asOldNode =
-                "sctl --addr \(new.address) --skip-verify --cert \(pki)/node.pem --key \(pki)/node.key cluster nodes"
-            try await expectStatus(laptop.asUser(asOldNode), 8)
+            let asOldNode = try new.sctlCommand(certificateIn: old.dataDirectory)
+            try await expectStatus(laptop.inside(asOldNode + ["cluster", "nodes"]), 8)
 
             try await new.sctl("exec", "shop.web", "--", "sh", "-c", "echo later > /www/row")
             try await expectEqual(restore(url, on: new), "")

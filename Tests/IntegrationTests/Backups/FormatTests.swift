@@ -7,7 +7,7 @@ import Testing
 ///
 /// To add the samples of a new version, run this suite with `STELLAR_WRITE_FORMATS=1`. Their keys protect nothing else.
 @Suite(
-    .tags(.full),
+    .tags(.full, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
     .serialized,
     .timeLimit(.minutes(15))

@@ -2,7 +2,11 @@ import StellarTestKit
 import Testing
 
 /// A restore keeps the operator's later choices, fails if the app does not work, and can be undone.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .loop), .tags(.full), .timeLimit(.minutes(10)))
+@Suite(
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .loop),
+    .tags(.full, .checksData),
+    .timeLimit(.minutes(10))
+)
 struct RestoreUndoTests {
     @Test func restoresWhenSomethingElseIsWrong() async throws {
         try await StellarCluster.with(1, containerd: .each) { cluster in
@@ -54,13 +58,14 @@ struct RestoreUndoTests {
         let plan = try await node.run("backups", "restore", "ledger", "--at", String(stuck.1), "--dry-run")
         #expect((plan.output + plan.errors).contains("sctl backups restore ledger --at \(advice.1)"), "\(plan)")
 
-        // A first deploy whose migration failed for lack of data runs it on the restored data.
+        // A first deploy whose migration failed for lack of data can be repeated on the restored data.
         try await node.sctl("rm", "ledger")
         try await node.sctl("volumes", "delete", "ledger.data", "--purge", "--yes")
         try await expectValue(node.run("deploy", "-f", file(images[0], step: "cp /data/row /data/new"))) {
             $0.status != 0
         }
         try await node.sctl("backups", "restore", "ledger.data", "--at", String(advice.1), "--yes")
+        try await node.sctl("deploy", "-f", file(images[0], step: "cp /data/row /data/new"))
         try await expectEqual(node.sctl("exec", "ledger.db", "cat", "/data/new"), "saved\n")
     }
 

@@ -6,7 +6,7 @@ import Testing
 struct ClusterPortTests {
     @Test(arguments: [
         (["--agent-port", "9002"], "ClusterAddress: ", "10.77.0.1:7946", "--bind-port"),
-        (["--bind-port", "7947"], "GRPCAddress: ", "10.77.0.1:9000", "--agent-port"),
+        (["--bind-port", "7949"], "GRPCAddress: ", "10.77.0.1:9000", "--agent-port"),
     ])
     func startupFailsOnPortConflictWithoutSideEffects(
         _ flags: [String],
@@ -35,7 +35,6 @@ struct ClusterPortTests {
     }
 
     @Test(arguments: [
-        (["--gossip-key", "c2hvcnQ="], ["5 bytes", "16, 24 or 32"]),
         (["--peer", "a b"], ["Peers: ", "\"a b\"", "HOST:PORT"]),
         (["--advertise-addr", "0.0.0.0"], ["AdvertiseAddress: ", "0.0.0.0", "--advertise-addr"]),
         (["--bind-addr", "not-an-address"], ["\"not-an-address\"", "IP address"]),

@@ -1,8 +1,9 @@
 import FoundationEssentials
+import StellarAPI
 import StellarTestKit
 import Testing
 
-/// `sctl cluster health --verbose` and `--wait converged` on real daemons.
+/// `sctl cluster health --verbose` on real daemons.
 @Suite(.tags(.full), .requires(.root, .netns), .timeLimit(.minutes(30)))
 struct ClusterStatusTests {
     private struct Row: Decodable {
@@ -31,21 +32,12 @@ struct ClusterStatusTests {
         return try JSONDecoder().decode(Health.self, from: Data(text.utf8)).stores
     }
 
-    @Test func statusShowsConvergenceAndWaitReportsDeadNodes() async throws {
+    @Test func statusShowsConvergenceAndDeadNodes() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let nodes = cluster.nodes
-            // The command returns after all nodes have persisted the write, so no polling is needed.
-            try await nodes[0].sctl(
-                "nameserver",
-                "create",
-                "a.example",
-                "10.0.0.1",
-                "--wait",
-                "converged",
-                "--wait-limit",
-                "120s"
-            )
+            try await nodes[0].sctl("nameserver", "create", "a.example", "10.0.0.1")
+            try await cluster.settle()
             for node in nodes { try await expectValue(node.sctl("nameserver", "list")) { $0.contains("a.example") } }
             let table = try await eventually(
                 "all nodes show that all are converged",
@@ -66,21 +58,13 @@ struct ClusterStatusTests {
             }
             #expect(table.split(separator: "\n").first?.hasPrefix("NAME") ?? false, "\(table)")
 
-            // The command reports a dead node, but does not fail or wait for it.
             nodes[2].kill()
             try await nodes[0].sees([(nodes[2], "dead")])
-            let write = try await nodes[0].run(
-                "nameserver",
-                "create",
-                "b.example",
-                "10.0.0.2",
-                "--wait",
-                "converged",
-                "--wait-limit",
-                "120s"
-            )
-            #expect(write.status == 0, "\(write.errors)")
-            #expect(write.errors.contains("node-2"), "\(write.errors)")
+            try await nodes[0].sctl("nameserver", "create", "b.example", "10.0.0.2")
+            let reached = try await APIClient.connected(to: StellarEndpoint(nodes[0].socket)) {
+                try await $0.cluster.converge()
+            }
+            #expect(reached == [nodes[1].name])
             try await expectValue(nodes[1].sctl("nameserver", "list")) { $0.contains("b.example") }
             let rows = try await status(nodes[0])
             #expect(rows.first { $0.node.id == "node-2" }?.store?.entries == nil)

@@ -78,7 +78,6 @@ struct ClusterTests {
                 table.contains { $0.hasPrefix(third.name) && $0.contains("dead") && $0.hasSuffix("ago") },
                 "\(table)"
             )
-            try await expectValue(first.sctl("cluster", "info")) { $0.contains("Status:\tdead") }
             #expect(first.logs(" warning ", "node is down", "stellar.node=\(third.name)"))
 
             // No --peer is needed, because the node has stored its peers.
@@ -102,9 +101,9 @@ struct ClusterTests {
         }
     }
 
-    @Test(arguments: [true, false]) func nodesAreRemovedWithoutSSH(isSecured: Bool) async throws {
+    @Test func nodesAreRemovedWithoutSSH() async throws {
         try await StellarCluster.with(4) { cluster in
-            try await cluster.form(isSecured ? [] : ["--insecure"])
+            try await cluster.form()
             let (first, second, dead, live) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3])
             let alive = try await first.run("node", "remove", "--gone", live.name)
             #expect(alive.status == 7 && alive.errors.contains("\(live.name) is alive"), "\(alive)")
@@ -112,7 +111,7 @@ struct ClusterTests {
             try await expectStatus(first.run("node", "remove", "--gone", "--move-apps", "nobody"), 4)
             try await expectStatus(first.run("node", "remove", "nobody"), 4)
 
-            // sctl switches to another node, for which a secured cluster needs a login.
+            // sctl would have to switch to another node, with the certificate that the removal revokes.
             let own = try await live.inside(
                 BuiltProduct.path("sctl"),
                 "--addr",
@@ -121,11 +120,9 @@ struct ClusterTests {
                 "remove",
                 live.name
             )
-            #expect(own.status == (isSecured ? 7 : 0), "\(own)")
-            if isSecured {
-                try await expectEqual(first.sctl("node", "remove", live.name), "\(live.name) removed\n")
-                try await expectValue(first.sctl("cluster", "access", "list")) { !$0.contains(live.name) }
-            }
+            #expect(own.status == 7 && own.errors.contains("cannot remove itself"), "\(own)")
+            try await expectEqual(first.sctl("node", "remove", live.name), "\(live.name) removed\n")
+            try await expectValue(first.sctl("cluster", "access", "list")) { !$0.contains(live.name) }
             // It must not answer clients as if it were the cluster, or rejoin after a reboot.
             try await eventually("the removed daemon stops") { live.logs(" stellar stopped") }
             await live.stop()
@@ -180,11 +177,16 @@ struct ClusterTests {
     @Test func duplicateNodeNameIsReported() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            third.flags = ["--node-name", second.name]
-            for node in cluster.nodes {
-                // Use --insecure, because a secured cluster would not admit the duplicate.
-                node.flags.append("--insecure")
-                if node !== first { node.flags += ["--peer", first.address] }
+            try await first.start()
+            try await second.enroll(at: first)
+            // The cluster would not admit a duplicate, but a cloned machine has the same keys.
+            try await ChildProcess.check("install", ["-d", "-m", "700", third.dataDirectory])
+            try await ChildProcess.check(
+                "cp",
+                ["-a", "\(second.dataDirectory)/pki", second.keyringPath, third.dataDirectory]
+            )
+            for node in [second, third] {
+                node.flags = ["--node-name", second.name, "--peer", first.address]
                 try await node.start()
             }
             let conflict = try await eventually("the conflict is shown", every: .milliseconds(200)) {

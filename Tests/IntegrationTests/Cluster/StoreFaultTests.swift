@@ -1,15 +1,13 @@
 import FoundationEssentials
 import Glibc
 import SeededRandom
-import StellarAPI
-import StellarRPC
 import StellarStore
 import StellarTestKit
 import Testing
 
 /// Acknowledged writes must persist and reach all nodes despite faults. ``AppNetworkFaultTests`` covers partitions and
 /// flapping links, and `Tests/SimulationTests` covers many more schedules.
-@Suite(.tags(.full, .soak), .requires(.root, .netns), .timeLimit(.minutes(180)))
+@Suite(.tags(.full, .soak, .checksData), .requires(.root, .netns), .timeLimit(.minutes(180)))
 struct StoreFaultTests {
     /// One clock is an hour ahead and one an hour behind. A write must win over any write that its node had already
     /// seen.
@@ -154,39 +152,21 @@ struct StoreFaultTests {
         }
     }
 
-    /// Uses a backup with as many keys as a large cluster has, which just fits in one message. The keys must reach a
-    /// joining node and a new cluster.
-    @Test func twentyThousandKeysReachANewNodeAndANewCluster() async throws {
-        let keys = (0..<20_000).map { "key-\($0)" }
-        let written = keys.map {
-            StoreEntry(StoreKey("large", $0), Array(repeating: 7, count: 700), stamp: .zero, origin: "")
-        }
-        try await StellarCluster.with(3) { cluster in
-            let (first, joining, other) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            func keysHere(_ node: StellarCluster.Node) async throws -> Int {
-                try await node.datastore { try await $0.search("large").count }
-            }
+    /// The store has as many keys as that of a large cluster.
+    @Test func twentyThousandKeysReachANewNode() async throws {
+        let changes = (0..<20_000).map { StoreChange("large", "key-\($0)", Array(repeating: 7, count: 700)) }
+        try await StellarCluster.with(2) { cluster in
+            let (first, joining) = (cluster.nodes[0], cluster.nodes[1])
             try await first.start()
-            let backup = try StoreBackup.encode(
-                written,
-                keys: StorageKeys(ofDatabase: "\(first.dataDirectory)/stellar.db")
-            )
-            try await first.datastore { try await $0.restore(Data(backup)) }
+            await first.stop()
+            try await first.writeWhileStopped(changes)
+            try await first.start()
             joining.flags = ["--peer", first.address]
             try await joining.start()
-            try await eventually("the new node has all keys", every: .milliseconds(200)) {
-                try await keysHere(joining) == keys.count
+            try await eventually("the new node has all keys", every: .seconds(1)) {
+                try await joining.storeEntries().count { $0.key.bucket == "large" } == changes.count
             }
             try expectOrder(#require(joining.daemon).kilobytes("VmHWM"), <, 400_000)
-            let copy = try await joining.datastore { try await $0.backup() }
-            try await other.start()
-            await #expect(throws: RPCError.self) { try await other.datastore { try await $0.restore(copy) } }
-            await other.stop()
-            let addKeys = "cat \(joining.dataDirectory)/stellar.key >> \(other.dataDirectory)/stellar.key"
-            try await ChildProcess.check("sh", ["-c", addKeys])
-            try await other.start()
-            try await other.datastore { try await $0.restore(copy) }
-            try await expectEqual(keysHere(other), keys.count)
         }
     }
 
@@ -219,22 +199,5 @@ struct StoreFaultTests {
                 try await cluster.agree(on: wanted, "round \(round), \(victim.name) killed after \(instant)")
             }
         }
-    }
-}
-
-extension StellarCluster.Node {
-    /// Runs `body` with a client for the Datastore service.
-    func datastore<R: Sendable>(
-        _ body: @Sendable (APIClient.Datastore) async throws -> R
-    ) async throws -> R {
-        let client = RPCClient(address: .unix(path: "\(stateDirectory)/stellar.sock"))
-        let outcome: Result<R, any Error>
-        do {
-            outcome = .success(try await body(APIClient(client).datastore))
-        } catch {
-            outcome = .failure(error)
-        }
-        await client.close()
-        return try outcome.get()
     }
 }

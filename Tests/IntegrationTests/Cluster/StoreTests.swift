@@ -2,7 +2,7 @@ import StellarTestKit
 import Testing
 
 /// Checks that the store replicates every write to every node, using real daemons.
-@Suite(.requires(.root, .netns), .timeLimit(.minutes(30)))
+@Suite(.tags(.checksData), .requires(.root, .netns), .timeLimit(.minutes(30)))
 struct StoreTests {
     /// Waits until a node lists a record with exactly this address, or no record if `address` is nil.
     private func lists(_ node: StellarCluster.Node, _ name: String, _ address: String?) async throws {

@@ -3,7 +3,7 @@ import Testing
 
 /// Moves a project from a real Docker to a node on the same host.
 @Suite(
-    .tags(.needsNewest),
+    .tags(.needsNewest, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy),
     .enabled(if: NewestPrograms.directory != nil, "needs STELLAR_NEWEST (the test runner sets it)"),
     .timeLimit(.minutes(15))

@@ -2,7 +2,11 @@ import StellarTestKit
 import Testing
 
 /// Tests writable mounts of a project's files with nginx, which stores what it gets with PUT.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(15))
+)
 struct ProjectMountTests {
     private static let configuration = """
         server { listen 80; root /www; dav_methods PUT; location = /version { return 200 one; } }
@@ -119,6 +123,9 @@ struct ProjectMountTests {
 }
 
 extension StellarCluster.Node {
+    /// Writes the compose file of the project `site`.
+    func writeCompose(_ text: String) async throws { try await inProject("cat >compose.yaml <<'END'\n\(text)\nEND") }
+
     /// Runs a script in the project `site`, and returns its output. `get NAME...` and `put NAME TEXT` call port 8080.
     @discardableResult
     func inProject(_ script: String, sourceLocation: SourceLocation = #_sourceLocation) async throws -> String {

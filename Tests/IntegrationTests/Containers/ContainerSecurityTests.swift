@@ -20,11 +20,10 @@ struct ContainerSecurityTests {
         return try #require(rows.first { $0[0] == id })[1]
     }
 
-    @Test(arguments: [[], ["--insecure"]])
-    func serviceCallsAPIWithItsRole(flags: [String]) async throws {
+    @Test func serviceCallsAPIWithItsRole() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
-            try await cluster.form(flags)
+            try await cluster.form()
             /// Runs `sctl` against the socket that is mounted in the container.
             func sctl(_ arguments: String...) async throws -> ChildProcess.Result {
                 let socket = "unix:///proc/\(try await pid("tool.main.0", on: node))/root/run/stellar/stellar.sock"

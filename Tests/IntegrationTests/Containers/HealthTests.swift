@@ -35,7 +35,7 @@ struct HealthTests {
             try await cluster.haveRoutes()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             let check = #""port": 8080, "path": "/ok", "start_period": "10m""#
-            let file = try first.file("shop.json", app(image, check))
+            let file = try first.file("shop.json", app(image, check, #", "restart_unhealthy": true"#))
             async let deploy = first.sctl("apps", "create", "-f", file)
             let places = try await eventually("both run") {
                 var places: [String: StellarCluster.Node] = [:]
@@ -84,7 +84,7 @@ struct HealthTests {
     }
 
     /// The image's health check applies unless the app file overrides it.
-    @Test func imageHealthCheckAndRestartPolicyApply() async throws {
+    @Test func theImageHealthCheckApplies() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             var builder = try await ImageBuilder.busybox()
             builder.healthCheck = ["CMD-SHELL", "echo it is missing; test -e /tmp/www/ok"]
@@ -110,12 +110,12 @@ struct HealthTests {
 
             let command = #""health_check": {"command": ["false"], "interval": "100ms", "retries": 2}"#
             try await expectStatus(node.run("apps", "create", "-f", file(command)), 9)
-            let reason = "unhealthy (false exited with status 1; it will not be restarted: the restart policy is never)"
-            try await eventually("the policy leaves it") { try await health(node).first == reason }
+            let reason = "unhealthy (false exited with status 1)"
+            try await eventually("it is reported") { try await health(node).first == reason }
             try await expectValue(node.run("cluster", "health").errors) { $0.contains("shop.web.0 is unhealthy") }
             let why = try await node.sctl("why", "shop.web.0")
             #expect(why.contains("1 of 1 replica running, 1 not ready."), "\(why)")
-            #expect(why.contains("shop.web.0 is unhealthy, so the proxy sends it no requests"), "\(why)")
+            #expect(why.contains("shop.web.0 is unhealthy: false exited with status 1"), "\(why)")
 
             // Disabling the check does not restart the process.
             let before = try await tasks(node)

@@ -35,6 +35,9 @@ struct NewestProgramsTests {
             for name in ["caddy", "containerd", "containerd-shim-runc-v2"] {
                 #expect(running.filter { $0.hasSuffix("/\(name)") } == ["\(newest)/usr/bin/\(name)"], "\(running)")
             }
+            // Changing an endpoint's options reloads Caddy.
+            let changed = app.replacing(#""tls": true"#, with: #""tls": true, "compress": true"#)
+            try await node.sctl("apps", "create", "-f", try node.file("web.json", changed))
             try await checkPortsAreHeldUntilUnused(on: node)
         }
     }
@@ -42,7 +45,6 @@ struct NewestProgramsTests {
     private func checkPortsAreHeldUntilUnused(on node: StellarCluster.Node) async throws {
         let curl = ["curl", "-ksSi", "-m", "60", "--noproxy", "*", "--connect-to", "::127.0.0.1"]
         let killCaddy = "read pid _ <\(node.stateDirectory)/proxy/caddy.pid; kill -9 $pid; sleep 0.2"
-        try await node.sctl("proxy", "reload")
         try await expectEqual(node.unprotectedProxyAddresses(), "")
         for restartsDaemon in [true, false] {
             if restartsDaemon { node.kill() }

@@ -67,8 +67,6 @@ struct AtOnceTests {
                     #expect(result.status == 4, "\(verb) \(name): \(result)")
                     #expect(result.errors.contains(name), "\(verb): \(result.errors)")
                 }
-                let container = try await host.run("node", "containers", "delete", name)
-                #expect(container.status == 4, "\(name): \(container)")
             }
             try await expectEqual(host.pid("there.main.0"), pid)
             #expect(!pid.isEmpty)

@@ -2,7 +2,11 @@ import StellarTestKit
 import Testing
 
 /// Deploys apps that have data, and checks that data and the responses to their visitors.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(15)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy),
+    .timeLimit(.minutes(15))
+)
 struct DataDeployTests {
     /// Posts small and large orders until the script ends. `codes` gets the status of each.
     private static let traffic = """
@@ -108,8 +112,13 @@ struct DataDeployTests {
             try await expectValue(node.inProject("! sctl deploy --pull app 2>&1")) { $0.contains("was rolled back") }
 
             _ = try await release("printf 2 >/data/schema; test $A && \(serve)")
-            try await expectValue(node.inProject("! sctl deploy --pull 2>&1")) { $0.contains("was not rolled back") }
+            try await expectValue(node.inProject("sctl deploy --pull -o json 2>&1 || echo status $?")) { output in
+                ["was not rolled back", #""outcome": "stopped""#, "status 9"].allSatisfy { output.contains($0) }
+            }
             try await expectEqual(node.inProject("A=1 sctl deploy; get schema"), "2")
+            try await node.refuses("rollback", "site", saying: "add --yes")
+            try await expectEqual(node.inProject("get schema"), "2")
+            try await expectEqual(node.inProject("sctl rollback site --yes >&2; get schema"), "1")
 
             try await expectValue(node.inProject("sed -i 's/{app:/{other:/' compose.yaml; ! sctl deploy 2>&1")) {
                 $0.contains("would remove every service")

@@ -70,7 +70,7 @@ struct DeployedFilesTests {
 
             let inspected = try await front.sctl("apps", "inspect", "shop", "--format", "file")
             try await worker.sctl("deploy", "-f", worker.file("inspected.json", inspected))
-            try await worker.sctl("rollback", "shop")
+            try await worker.sctl("rollback", "shop", "--yes")
             try await expectEqual(shell("web", last), "one\n")
 
             // The container that did not use the edited file was never replaced, and it keeps its copy over a reboot.

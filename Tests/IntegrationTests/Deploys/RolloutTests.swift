@@ -32,6 +32,10 @@ struct RolloutTests {
         return versions
     }
 
+    private func isUpdating(on node: StellarCluster.Node) async throws -> Bool {
+        try await node.sctl("why", "shop", "-o", "json").contains(#""state": "updating""#)
+    }
+
     @Test func crashingVersionIsRolledBack() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -54,7 +58,6 @@ struct RolloutTests {
             try await cluster.settle()
             let text = try await cluster.nodes[1].sctl("apps", "inspect", "shop")
             #expect(text.contains("Rolled back: shop.web.2 failed") && !text.contains("Rollout:"), "\(text)")
-            try await expectStatus(node.run("apps", "rollout", "resume", "shop"), 7)
         }
     }
 
@@ -67,14 +70,57 @@ struct RolloutTests {
             let file = try node.file("2.json", app(image, 2, time: "2m"))
             async let update = node.run("apps", "create", "-f", file)
             try await eventually("the rollout has started") {
-                try await node.sctl("why", "shop").hasPrefix("A rollout is in progress")
+                try await isUpdating(on: node)
             }
             try await node.sctl("rollback", "shop")
             try await expectValue(update) { $0.status != 0 }
             try await eventually("the new replica is removed") {
                 try await Set(versions(cluster).values) == ["1"]
             }
-            try await expectValue(node.sctl("why", "shop")) { $0.contains("undone by a user") }
+            try await expectValue(node.sctl("history", "shop")) { $0.contains("rollback to 1") }
+            try await expectEqual(node.sctl("why", "shop").split(separator: "\n").count, 1)
+        }
+    }
+
+    @Test func scalingLastsUntilADeployStatesACountAndRollbacksKeepGoingBack() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let node = cluster.nodes[0]
+            try await cluster.form()
+            func file(_ version: Int, _ command: String = "exec sleep 100000", time: String = "1s") throws -> String {
+                try node.file("shop.json", app(image, version, command, time: time))
+            }
+            func expectReplicas(_ count: Int, of version: Int) async throws {
+                try await eventually("\(count) replicas run version \(version)", within: .seconds(60)) {
+                    try await Array(versions(cluster).values) == Array(repeating: "\(version)", count: count)
+                }
+            }
+            try await node.sctl("deploy", "-f", file(1))
+            try await node.sctl("scale", "shop.web", "3")
+            try await expectValue(node.run("deploy", "-q", "-f", file(2))) {
+                $0.status == 0 && $0.errors.contains("warning: ") && $0.errors.contains("shop.web")
+            }
+            try await expectReplicas(3, of: 2)
+            try await expectStatus(node.run("deploy", "-f", file(9, "exit 3")), 9)
+            try await node.sctl("deploy", "-f", file(3), "--scale", "web=2")
+            try await expectReplicas(2, of: 3)
+
+            // Scaling works during a deploy, and outlasts its cancellation.
+            let slow = try file(4, time: "2m")
+            async let cancelled = node.run("deploy", "-f", slow)
+            try await eventually("the rollout has started") { try await isUpdating(on: node) }
+            async let scaled = node.run("scale", "shop.web", "1")
+            try await eventually("the count is saved") {
+                try await !node.sctl("apps", "inspect", "shop", "--format", "file").contains(/"replicas"\s*:\s*2/)
+            }
+            try await node.sctl("rollback", "shop")
+            _ = try await (cancelled, scaled)
+            try await expectReplicas(1, of: 3)
+
+            for version in [2, 1] {
+                try await node.sctl("rollback", "shop")
+                try await expectReplicas(1, of: version)
+            }
         }
     }
 
@@ -89,7 +135,7 @@ struct RolloutTests {
             try await eventually("a replica has the new version") {
                 let status = try await second.sctl("apps", "inspect", "shop", "-o", "json")
                 let isMixed = status.contains(#""former": true"#) && status.contains(#""former": false"#)
-                return try await second.sctl("why", "shop").contains("A rollout is in progress") && isMixed
+                return try await isUpdating(on: second) && isMixed
             }
             first.kill()
             _ = try await created

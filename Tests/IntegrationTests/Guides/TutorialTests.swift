@@ -3,7 +3,7 @@ import Testing
 
 /// Runs the pages in which the reader switches a node off.
 @Suite(
-    .tags(.full),
+    .tags(.full, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .pebble, .postgres, .shop, .buildah),
     .timeLimit(.minutes(20))
 )

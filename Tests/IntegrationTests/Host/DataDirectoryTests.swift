@@ -3,7 +3,11 @@ import StellarTestKit
 import Testing
 
 /// Tests the daemon with a full disk, a corrupt database, and a database from another version.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(30)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(30))
+)
 struct DataDirectoryTests {
     @Test func fullDiskIsReportedWithoutDataLoss() async throws {
         try await TestHost.with(start: false) { host in
@@ -111,12 +115,12 @@ struct DataDirectoryTests {
             let path = "\(host.dataDirectory)/stellar.db"
             let current = try TestHost.bytes(of: path)
 
-            // Format 3, with a write that is only in the write-ahead log, as after a crash.
+            // The last format before 0.6, with a write that is only in the write-ahead log, as after a crash.
             unlink(path)
             let statements = [
                 ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode=WAL",
                 "CREATE TABLE buckets (bucket TEXT, key TEXT, value BLOB, PRIMARY KEY (bucket, key)) WITHOUT ROWID",
-                "PRAGMA user_version=3", "PRAGMA wal_checkpoint", "INSERT INTO buckets VALUES ('b', 'k', x'01')",
+                "PRAGMA user_version=6", "PRAGMA wal_checkpoint", "INSERT INTO buckets VALUES ('b', 'k', x'01')",
             ]
             try await ChildProcess.check("sqlite3", [path] + statements)
             // The daemon creates this file before its first change to the host.
@@ -130,7 +134,7 @@ struct DataDirectoryTests {
 
             let refusal = try await host.refusal([])
             #expect(refusal.status == 78)
-            for part in [path, "earlier version", "Docs/Guides/Upgrading.md"] {
+            for part in [path, "earlier version", "format 6", "Nothing was changed", "Docs/Guides/Upgrading.md"] {
                 #expect(refusal.message.contains(part), "\(refusal.message)")
             }
             try await expectEqual(files(), before)
@@ -154,8 +158,10 @@ struct DataDirectoryTests {
             bytes[63] = 99
             try TemporaryDirectory.write(bytes, to: path)
             let refusal = try await host.refusal([])
-            #expect(refusal.status == 1)
-            #expect(refusal.message.contains(path) && refusal.message.contains("format 99"), "\(refusal.message)")
+            #expect(refusal.status == 78)
+            for part in [path, "format 99", "Nothing was changed", "Reinstall the newer version"] {
+                #expect(refusal.message.contains(part), "\(refusal.message)")
+            }
             try expectEqual(TestHost.bytes(of: path), bytes)
         }
     }

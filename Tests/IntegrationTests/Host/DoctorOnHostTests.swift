@@ -7,7 +7,10 @@ import Testing
 struct DoctorOnHostTests {
     @Test func doctorChecksKernelContainerdAndDaemon() async throws {
         try await TestHost.with { host in
-            let settings = ["ContainerdAddr": host.containerd.address, "StateDir": host.stateDirectory]
+            let settings = [
+                "ContainerdAddr": host.containerd.address, "StateDir": host.stateDirectory,
+                "DataDir": host.dataDirectory,
+            ]
             let text = String(decoding: try JSONEncoder().encode(settings), as: UTF8.self)
             let file = try host.file("stellar.json", text)
             let running = try await ChildProcess.run(BuiltProduct.path("stellar"), ["doctor"])
@@ -28,6 +31,10 @@ struct DoctorOnHostTests {
             let stopped = try await ChildProcess.run(BuiltProduct.path("stellar"), ["doctor", "--config", file])
             #expect(stopped.status == 1 && stopped.output.contains("problem  containerd is not running"), "\(stopped)")
             #expect(stopped.output.contains("the daemon is not running; start it"), "\(stopped)")
+
+            try await ChildProcess.check("sqlite3", ["\(host.dataDirectory)/stellar.db", "PRAGMA user_version=6"])
+            let old = try await ChildProcess.run(BuiltProduct.path("stellar"), ["doctor", "--config", file])
+            #expect(old.output.contains("earlier version") && !old.output.contains("start it with"), "\(old)")
         }
     }
 }

@@ -213,6 +213,17 @@ struct BadImageTests {
                     try await nothingIsLeft(on: host, since: before)
                     try await expectEmpty(host.containerd.ctr("content", "ls", "-q"))
 
+                    // A deploy that was not saved ends with its daemon.
+                    let pulls = server.requests.count { $0.path.hasSuffix(top) }
+                    async let interrupted = sctl(address, "apps", "create", "-f", file)
+                    try await eventually("the layer is requested again") {
+                        server.requests.count { $0.path.hasSuffix(top) } > pulls
+                    }
+                    host.kill()
+                    try await expectValue(interrupted) { $0.status != 0 }
+                    try await host.start()
+                    try await eventually("the app is gone") { try await !host.sctl("ls").contains("hanging") }
+
                     server.serve(image, as: "hanging") { request, good in
                         var response = good
                         if request.path.hasSuffix(top) { response.trickle = (30_000, .milliseconds(100)) }

@@ -76,7 +76,7 @@ struct BuiltCodeTests {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            try await laptop.logIn(through: node, apps: "shop")
+            try await laptop.logIn(through: node)
             let plugins = "ln -s \(programs)/libexec/docker/cli-plugins ~/.docker/"
             try await requireStatus(laptop.asUser(Self.project + "\n" + plugins), 0)
             let docker = "STELLAR_BUILDER=docker DOCKER_HOST=\(laptop.dockerHost)"

@@ -43,7 +43,7 @@ struct ImageBuildTests {
             try await eventually("the cluster has formed") {
                 try await nodes[0].listed().count { $0.health?.cpus != nil } == 3
             }
-            try await laptop.logIn(through: nodes[0], apps: "shop")
+            try await laptop.logIn(through: nodes[0])
             try await requireStatus(laptop.asUser(Self.project), 0)
             func deploy(after change: String = "true") async throws -> ChildProcess.Result {
                 let builder = "STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf"

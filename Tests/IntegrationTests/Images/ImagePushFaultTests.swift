@@ -91,7 +91,7 @@ struct ImagePushFaultTests {
                 ),
                 (
                     "set -- \(try await cluster.randomImage("large", bytes: 11_000_000).layout.directory)",
-                    "sctl images prune"
+                    "stellar.sock images prune"
                 ),
             ]
             for (damage, message) in cases {

@@ -80,12 +80,14 @@ struct ImageSharingFaultTests {
                 let result = try await node.deployIdle("shop", image: version, on: cluster.nodes)
                 try #require(result.status == 0, "\(result)")
             }
+            // The version that a rollback returns to cannot be removed.
+            try await expectValue(node.run("images", "rm", versions[3]).errors) { $0.contains("is used by shop") }
             try await node.sctl("rollback", "shop", "1")
             pruning.cancel()
             _ = await pruning.result
             let used = try await node.images().filter { $0.apps == ["shop"] && $0.nodes.count == 2 }
             #expect(used.map(\.name) == versions)
-            try await expectValue(node.run("images", "rm", versions[4]).errors) { $0.contains("is used by shop") }
+            try await expectValue(node.run("images", "rm", versions[0]).errors) { $0.contains("is used by shop") }
 
             try await node.sctl("rm", "shop")
             try await eventually("three versions are left as a cache", within: .seconds(300), every: .milliseconds(500))

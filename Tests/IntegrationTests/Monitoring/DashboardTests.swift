@@ -122,7 +122,7 @@ struct DashboardTests {
         try await browser.press("\n", in: "a[href='#/apps/shop']")
         let file = try node.file("shop.yaml", Self.app(version: 2, isReady: false))
         async let deploy = node.sctl("deploy", "-f", file)
-        for progress in ["2 replicas left", "Rollout running"] {
+        for progress in ["2 replicas left", "Deploying"] {
             try await browser.waitFor(progress, "old version", "Starting")
             let shown = try await eventually("a new replica waits for its check") {
                 try await browser.text().firstMatch(of: /(web\.\d) node-\d Starting/)?.1

@@ -87,10 +87,10 @@ struct MonitoringTests {
             return result.output + result.errors
         }
         let admin = try await grant("ops --role admin")
-        for path in ["/v1/cluster/nodes", "/metrics", "/v1/watch", "/v1/openapi.json"] {
+        for path in ["/v1/nodes", "/metrics", "/v1/watch", "/v1/openapi.json"] {
             try await expectValue(call(path, token: "")) { $0.hasSuffix("\"code\": 16\n}\n401") }
         }
-        try await expectValue(call("/v1/cluster/nodes", token: admin)) {
+        try await expectValue(call("/v1/nodes", token: admin)) {
             $0.contains(#""address": "\#(node.address):9000""#)
         }
         try await expectEqual(

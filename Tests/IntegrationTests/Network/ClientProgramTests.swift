@@ -13,7 +13,7 @@ struct ClientProgramTests {
             let tools = ["dig", "drill", "getent"].map { "/usr/bin/\($0)" }
             let programs = try await StandInImages.programs(tools) + [try await Self.muslProgram(in: cluster.directory)]
             let image = try await cluster.push("clients", .busybox(further: [programs]))
-            try await cluster.form(["--gossip-key", String(repeating: "0b", count: 16)])
+            try await cluster.form()
             try await cluster.haveRoutes()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             try await first.sctl("apps", "create", "-f", first.file("shop.json", Self.app(image)))

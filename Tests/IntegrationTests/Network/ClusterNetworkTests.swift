@@ -2,7 +2,7 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-/// Nodes behind NAT, peers whose DNS names change, mutual TLS, and container access to the daemon's ports.
+/// Nodes behind NAT, peers whose DNS names change, and container access to the daemon's ports.
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ClusterNetworkTests {
     @Test func nodeBehindNATIsReachableAtAdvertisedAddress() async throws {
@@ -51,11 +51,11 @@ struct ClusterNetworkTests {
     @Test func peerNameIsResolvedOnEveryAttempt() async throws {
         try await StellarCluster.with(2) { cluster in
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
-            // Use `--insecure` so that gossip resolves the name too. A node does not gossip before it is admitted.
-            first.flags = ["--insecure"]
             try await first.start()
+            // A node does not gossip before it is admitted.
+            try await second.enroll(at: first)
             try second.useOwnHosts("127.0.0.1 localhost\n10.77.0.99 seed.test\n")
-            second.flags = ["--insecure", "--peer", "seed.test"]
+            second.flags = ["--peer", "seed.test"]
             try await second.start()
             try await eventually("the wrong address was tried") {
                 try await second.run("cluster", "health", "--verbose").output.contains("10.77.0.99:7946")
@@ -67,34 +67,14 @@ struct ClusterNetworkTests {
         }
     }
 
-    @Test func nodesAuthenticateEachOtherByCertificate() async throws {
-        try await StellarCluster.with(3) { cluster in
-            let authority = try await TestAuthority(directory: cluster.nodes[0].directory)
-            for node in cluster.nodes {
-                let issued = try await authority.issue(node.name, names: ["IP:\(node.address)"], for: .node)
-                node.flags = ["--tls-cert", issued.certificate, "--tls-key", issued.key, "--tls-client-ca"]
-                node.flags += [authority.certificate, "--peer", cluster.nodes[0].address]
-                try await node.start()
-            }
-            try await cluster.seeEachOther()
-            // A node without TLS can gossip but cannot be called. It is listed as unreachable, with the reason.
-            let plain = cluster.nodes[2]
-            await plain.stop()
-            plain.flags = ["--peer", cluster.nodes[0].address]
-            try await plain.start()
-            let found = try await cluster.nodes[0].sees([(plain, "unreachable"), (cluster.nodes[1], "alive")])
-            #expect(found[plain.name]?.node.reason?.contains("TLS") == true, "\(found)")
-        }
-    }
-
     private func refusesOverlayPort(on node: StellarCluster.Node, image: String) async throws {
-        let thief = shellApp("thief", image, "sleep 600", #", "ports": ["51820:51820/udp"]"#)
+        let thief = shellApp("thief", image, "sleep 600", #", "ports": ["7947:7947/udp"]"#)
         let refused = try await node.run("apps", "create", "-f", node.file("thief.json", thief))
         #expect(refused.errors.contains("is in use by Stellar's WireGuard tunnel;"), "\(refused)")
     }
 
     /// A container that could reach the API or the gossip port could run anything on any node.
-    @Test(arguments: [[], ["--insecure"], ["--overlay", "wireguard"]])
+    @Test(arguments: [[], ["--overlay", "wireguard"]])
     func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -106,8 +86,8 @@ struct ClusterNetworkTests {
             let other = try #require(cluster.nodes.first { $0 !== own })
             let gateway = try #require(try await other.gateway()).prefix { $0 != "/" }
             let isTunneled = flags.contains("wireguard")
-            // An open cluster has no HTTP gateway. With WireGuard, gossip listens only inside the tunnels.
-            let numbers = [9000] + (flags.contains("--insecure") ? [] : [9001]) + (isTunneled ? [] : [7946])
+            // With WireGuard, gossip listens only inside the tunnels.
+            let numbers = [9000, 9001] + (isTunneled ? [] : [7946])
             let ports = [own, other].flatMap { node in numbers.map { "\(node.address) \($0)" } } + ["\(gateway) 9000"]
             /// The ports that the container can connect to.
             func reached() async throws -> [String] {
@@ -150,7 +130,6 @@ struct ClusterNetworkTests {
             try await eventually("a datagram arrives, except at a tunnel address") {
                 try await getsDatagram(own) != isTunneled
             }
-            guard !flags.contains("--insecure") else { return }
             // The gateway's address is in the containers' subnet, and any user of the host can call from there.
             let call = "exec 3< $0; exec setpriv --reuid=65534 /proc/self/fd/3 --addr \(gateway):9000 cluster nodes"
             let user = try await other.inside("sh", "-c", call, BuiltProduct.path("sctl"))

@@ -91,7 +91,7 @@ struct OverlayFaultTests {
                 let link = try await node.inside("ip", "-details", "link", "show", "wg-\(node.tunnelBridge)").output
                 guard !link.contains(" wireguard ") else { continue }
                 try await eventually("wireguard-go of \(node.name) has ten times the default receive buffer") {
-                    let socket = try await node.inside("ss", "-4Hulm", "sport", "=", ":51820").output
+                    let socket = try await node.inside("ss", "-4Hulm", "sport", "=", ":7947").output
                     let bytes = socket.split(separator: ",rb").last.flatMap { Int($0.prefix { $0.isNumber }) } ?? 0
                     return bytes >= 2 << 20
                 }
@@ -237,10 +237,11 @@ struct OverlayFaultTests {
     @Test func subnetConflictIsResolved() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
+            try await cluster.nodes[0].start()
+            try await cluster.nodes[1].enroll(at: cluster.nodes[0])
+            // Without a peer, the second node acts as if it were alone.
+            try await cluster.nodes[1].start()
             for node in cluster.nodes {
-                // Use --insecure, because two secured clusters cannot merge.
-                node.flags = ["--insecure"]
-                try await node.start()
                 try await node.holdsASubnet()
                 try await node.runs(image)
             }
@@ -248,7 +249,7 @@ struct OverlayFaultTests {
             try await expectEqual(cluster.nodes[1].ownSubnet(), shared)
             for node in cluster.nodes { await node.stop() }
             for (node, other) in zip(cluster.nodes, cluster.nodes.reversed()) {
-                node.flags = ["--insecure", "--peer", other.address]
+                node.flags = ["--peer", other.address]
                 try await node.start()
             }
             try await eventually("each has a subnet of its own", within: .seconds(180)) {

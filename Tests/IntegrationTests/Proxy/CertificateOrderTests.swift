@@ -56,7 +56,6 @@ struct CertificateOrderTests {
             defer { authority.stop() }
             for node in cluster.nodes {
                 node.flags = ["--proxy-acme-directory", authority.directory, "--proxy-acme-roots", authority.roots]
-                node.flags += ["--gossip-key", String(repeating: "0b", count: 16)]
                 if node !== first { node.flags += ["--peer", first.address] }
             }
             for node in cluster.nodes.dropLast() { try await node.start() }
@@ -237,18 +236,16 @@ struct CertificateOrderTests {
         }
     }
 
-    /// Checks that the private key in a file appears in no log, backup or response of the node.
+    /// Checks that the private key in a file appears in no log, store entry or response of the node.
     private func expectSecret(_ path: String, on node: StellarCluster.Node) async throws {
         // Search for a part of the key that no output format escapes.
         let lines = try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n").filter {
             !$0.hasPrefix("-")
         }
         let part = try #require(lines.flatMap { $0.split { "/+".contains($0) } }.max { $0.count < $1.count })
-        let backup = try StoreBackup.decode(
-            Array(try await node.datastore { try await $0.backup() }),
-            keys: StorageKeys(ofDatabase: "\(node.dataDirectory)/stellar.db").all
-        )
-        var texts = [node.logged()] + backup.map { String(decoding: $0.value ?? [], as: UTF8.self) }
+        let entries = try await node.storeEntries()
+        #expect(entries.contains { $0.key.bucket == StoreBucket.proxy })
+        var texts = [node.logged()] + entries.map { String(decoding: $0.value ?? [], as: UTF8.self) }
         texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)) ?? "")
         for verb in ["config", "certs"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
         texts.append(try await node.sctl("-o", "json", "proxy", "list", "--status"))

@@ -176,10 +176,21 @@ struct ProxyProtocolTests {
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
             try await BuiltProduct.installDaemon(in: first.directory)
             for node in cluster.nodes { node.usePrograms(in: first.directory) }
-            try await cluster.form(["--insecure"])
+            try await cluster.form()
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
             for node in cluster.nodes { try await serves("https://web.test/", on: node) }
+            // A proxy restarts when it adopts the cluster's CA for private names.
+            let root = "\(first.dataDirectory)/proxy/storage/pki/authorities/local/root.crt"
+            let curl = [
+                "curl", "-s", "-m", "5", "--noproxy", "*", "--cacert", root, "--resolve", "web.test:443:127.0.0.1",
+            ]
+            try await cluster.settle()
+            for node in cluster.nodes {
+                try await eventually("the proxies share a CA") {
+                    try await node.inside(curl + ["https://web.test/"]).status == 0
+                }
+            }
             func proxies() throws -> [String] {
                 try cluster.nodes.map {
                     try String(contentsOfFile: "\($0.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
@@ -253,24 +264,21 @@ struct ProxyProtocolTests {
             try await node.start()
             try await create("web", image, [Self.endpoint("web.test")], on: node)
             try await serves("https://web.test/", on: node)
-            let port = try String(contentsOfFile: "\(node.stateDirectory)/proxy/ports", encoding: .utf8).prefix {
-                $0 != " "
-            }
+            let port = try String(contentsOfFile: "\(node.stateDirectory)/proxy/port", encoding: .utf8)
             let connect = "from socket import *; socket(AF_UNIX, SOCK_SEQPACKET).connect('names.sock')"
             let asUser = ["env", "-C", "\(node.stateDirectory)/proxy", "setpriv", "--reuid=65534"]
             try await expectValue(node.inside(asUser + ["/usr/bin/python3", "-c", connect]).errors) {
                 $0.contains("Permission denied")
             }
-            // Caddy asks the UDP port until an upgrade from 0.4.0 has reloaded it.
-            // A local user cannot bind the port, even on an address on which it is free.
-            let bind = "import socket; socket.socket(type=socket.SOCK_DGRAM).bind(('127.0.0.9', \(port)))"
+            // A local user cannot bind the port of the proxy's internal servers, even on an address on which it is free.
+            let bind = "import socket; socket.socket().bind(('127.0.0.9', \(port)))"
             try await expectValue(node.inside("setpriv", "--reuid=65534", "/usr/bin/python3", "-c", bind).errors) {
                 $0.contains(
                     "Permission denied"
                 )
             }
             // An app cannot publish it.
-            let thief = shellApp("thief", image, "sleep 600", #", "ports": ["127.0.0.1:\#(port):53/udp"]"#)
+            let thief = shellApp("thief", image, "sleep 600", #", "ports": ["127.0.0.1:\#(port):80"]"#)
             let refused = try await node.run("apps", "create", "-f", node.file("thief.json", thief))
             #expect(refused.status != 0 && refused.errors.contains(port), "\(refused)")
             // A neighbour's packets do not reach the node's loopback.
@@ -279,9 +287,11 @@ struct ProxyProtocolTests {
                 ip route add 127.0.0.1 via \(node.address)
                 """
             try await requireStatus(stranger.inside("sh", "-ec", route), 0)
-            let query = ["dig", "+tries=1", "+time=2", "@127.0.0.1", "-p", "\(port)", "web.test", "SRV"]
+            let query = [
+                "/usr/bin/python3", "-c", "import socket; socket.create_connection(('127.0.0.1', \(port)), 2)",
+            ]
             try await expectStatus(node.inside(query), 0)
-            try await expectValue(stranger.inside(query).output) { $0.contains("timed out") }
+            try await expectValue(stranger.inside(query).errors) { $0.contains("timed out") }
         }
     }
 
@@ -311,8 +321,6 @@ struct ProxyProtocolTests {
                 let before = try? String(contentsOfFile: pidFile, encoding: .utf8)
                 let install = #"cp "$(command -v caddy)" "$0.new" && mv "$0.new" "$0""#
                 try await ChildProcess.check("sh", ["-c", install, "\(node.directory)/stellar-caddy"])
-                // Resets the back-off after the failures above.
-                if before == nil { _ = try await node.run("proxy", "reload") }
                 try await eventually("a new Caddy runs", within: .seconds(120)) {
                     (try? String(contentsOfFile: pidFile, encoding: .utf8)) != before
                 }

@@ -259,6 +259,29 @@ struct ProxyRequestTests {
         }
     }
 
+    @Test func removedPasswordStaysUntilTheOldVersionIsGone() async throws {
+        try await withLab { lab in
+            try await lab.deploy("web", ["a.test": password()])
+            try await lab.waitFor("http://a.test/", status: 401)
+            // The step holds the rollout until the file exists.
+            let gate = "\(lab.node.directory)/gate"
+            let fields = """
+                , "mounts": [{"source": "\(gate)", "destination": "/gate", "create": true}],
+                "pre_start": [{"command": ["sh", "-c", "touch /gate/held; until [ -e /gate/go ]; do sleep 0.1; done"]}]
+                """
+            async let deploy = lab.deploy("web", ["a.test": "", "b.test": ""], fields: fields)
+            try await eventually("the step runs") { FileManager.default.fileExists(atPath: "\(gate)/held") }
+            // The new host shows that the proxy has the new routes.
+            try await lab.waitFor("http://b.test/", status: 401)
+            try await expectValue(lab.curl("http://a.test/")) { $0.hasSuffix(" 401") }
+            try await lab.waitFor("http://me:secret@a.test/")
+
+            try TemporaryDirectory.write([], to: "\(gate)/go")
+            try await expectStatus(deploy, 0)
+            for host in ["a.test", "b.test"] { try await lab.waitFor("http://\(host)/") }
+        }
+    }
+
     @Test(.tags(.alsoNewest)) func hostIsBlockedUntilPasswordIsLoaded() async throws {
         try await TemporaryDirectory.with { directory in
             let roots = try await TestAuthority(directory: directory).certificate
@@ -285,7 +308,7 @@ struct ProxyRequestTests {
                 try await lab.waitFor("http://open.test/")
 
                 try FileManager.default.moveItem(atPath: "\(roots).away", toPath: roots)
-                try await lab.node.sctl("proxy", "reload")
+                // The daemon retries a rejected configuration by itself.
                 for url in urls { try await lab.waitFor(url, status: 401) }
                 try await lab.waitFor("http://b.test/")
                 for path in ["/admin/../x", "/admin/..%2fx", "/admin/%2e%2e/x", "/x/..;/admin", "/x%5c..%5cadmin"] {

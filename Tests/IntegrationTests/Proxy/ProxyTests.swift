@@ -34,9 +34,12 @@ struct ProxyTests {
                 let list = try await node.sctl("proxy", "list").split(separator: "\n")
                 #expect(list.count == 3 && list[2].hasPrefix("plain.test"), "\(list)")
                 #expect(list[2].matches(of: /http:[^ ]*:8080 \(up: [0-9.]+[mµ]s\)/).count == 2, "\(list)")
-                try await node.sctl("proxy", "reload")
             }
 
+            // Changing an endpoint's options reloads Caddy.
+            let changed = Self.app("web", image, host: "plain.test", replicas: 2)
+                .replacing(#""tls": false"#, with: #""compress": true"#)
+            try await first.sctl("apps", "create", "-f", first.file("web.json", changed))
             try await expectValue(first.unprotectedProxyAddresses()) { !$0.contains("refusing") }
 
             // A host belongs to one app.
@@ -265,10 +268,9 @@ struct ProxyTests {
                     return new != nil && new != process
                 }
                 try await node.serves("http://plain.test/", ["web.page.0"])
-                // Resets the back-off.
-                try await eventually("the proxy is ready") {
-                    try await node.run("proxy", "reload").status == 0
-                }
+            }
+            try await eventually("the proxy is stable", every: .milliseconds(500)) {
+                try await !"\(node.run("proxy", "list", "--status"))".contains("keeps restarting")
             }
 
             // Requests wait while the nameserver restarts. Caddy's cached replicas expire during the pause.
@@ -401,9 +403,9 @@ extension StellarCluster.Node {
 extension StellarCluster.Node {
     /// The proxy's addresses that root or Caddy's user can bind, one per line.
     func unprotectedProxyAddresses() async throws -> String {
-        let ports = try String(contentsOfFile: "\(stateDirectory)/proxy/ports", encoding: .utf8).split(separator: " ")
+        let port = try String(contentsOfFile: "\(stateDirectory)/proxy/port", encoding: .utf8)
         let probe = Checkout.path("Tests/IntegrationTests/probes/take-ports.py")
-        let result = try await inside("/usr/bin/python3", probe, String(ports[1]))
+        let result = try await inside("/usr/bin/python3", probe, port)
         try #require(result.status == 0, "\(result)")
         return result.output
     }

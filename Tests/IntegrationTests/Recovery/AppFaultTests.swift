@@ -3,7 +3,11 @@ import StellarTestKit
 import Testing
 
 /// Multi-node apps during failures of hosts, daemons, containerd and network links.
-@Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
+@Suite(
+    .tags(.full, .soak, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(180))
+)
 struct AppFaultTests {
     /// `kill -9` of any daemon, any containerd or both, while clients create, scale and delete apps at all nodes.
     @Test func acknowledgedCommandsSurviveEveryKill() async throws {

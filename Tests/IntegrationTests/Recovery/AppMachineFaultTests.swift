@@ -3,7 +3,11 @@ import StellarTestKit
 import Testing
 
 /// Multi-node apps with clock skew, a restored disk, a full disk, or a power loss.
-@Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
+@Suite(
+    .tags(.full, .soak, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(180))
+)
 struct AppMachineFaultTests {
     /// One clock is an hour ahead and one an hour behind, during the whole test.
     @Test func commandsSurviveClockSkewPowerLossAndRestoredDisk() async throws {

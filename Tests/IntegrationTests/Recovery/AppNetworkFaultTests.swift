@@ -4,7 +4,11 @@ import Testing
 
 /// Multi-node apps during network failures. The cluster must recover by itself, and all nodes must converge on the
 /// latest commands. Partitions are short except in `make soak`; `Tests/SimulationTests` covers hours in virtual time.
-@Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
+@Suite(
+    .tags(.full, .soak, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(180))
+)
 struct AppNetworkFaultTests {
     private enum Fault {
         case split(seconds: Int)

@@ -1,10 +1,15 @@
 import SeededRandom
+import StellarAPI
 import StellarTestKit
 import Testing
 
 /// A Jepsen-style test that combines three clients, kills, link faults and clock steps. A model tracks the permitted
 /// results, including commands whose outcome is unknown.
-@Suite(.tags(.full, .soak), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
+@Suite(
+    .tags(.full, .soak, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(180))
+)
 struct AppStormFaultTests {
     private enum Fault: CaseIterable {
         case kill, split, oneWay, flap, clock
@@ -74,11 +79,10 @@ struct AppStormFaultTests {
     private func converge(_ cluster: StellarCluster) async throws {
         for node in cluster.nodes {
             try await eventually("the others have the writes of \(node.name)", within: .seconds(120)) {
-                let record = [
-                    "nameserver", "create", "calm.\(node.name).test", "x", "--type", "TXT", "--wait", "converged",
-                ]
-                let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", node.socket] + record)
-                return result.status == 0
+                let reached = try await APIClient.connected(to: StellarEndpoint(node.socket)) {
+                    try await $0.cluster.converge()
+                }
+                return reached.count == cluster.nodes.count - 1
             }
         }
     }

@@ -60,19 +60,15 @@ struct OutageTests {
             let app = shellApp(name, image, "echo start >> /db/rows; sleep 1000", mount)
             try await host.sctl("apps", "create", "-f", host.file("db.json", app))
         }
-        // Version 0.4.0 kept no records.
-        try await deploy("old", path: point)
-        await host.stop()
-        try await ChildProcess.check("rm", ["-r", "\(host.dataDirectory)/host-paths"])
-        try await host.start()
-        try await deploy("new", path: "\(point)/db")
+        try await deploy("whole", path: point)
+        try await deploy("inner", path: "\(point)/db")
 
         await host.stop()
         await host.containerd.losePower()
         try await ChildProcess.check("umount", [point])
         try await host.containerd.start()
         try await host.start()
-        for command in [["why", "old"], ["why", "new"], ["cluster", "health"]] {
+        for command in [["why", "whole"], ["why", "inner"], ["cluster", "health"]] {
             try await eventually("\(command) names the disk") {
                 let result = try await host.run(command[0], command[1])
                 return (result.output + result.errors).contains("is not mounted at \(point)")
@@ -84,7 +80,7 @@ struct OutageTests {
         try await eventually("both start on their data", within: Self.timeout) {
             try await ChildProcess.check("cat", ["\(disk)/rows", "\(disk)/db/rows"]).split(separator: "\n").count == 4
         }
-        for name in ["old", "new"] { try await host.sctl("apps", "delete", name) }
+        for name in ["whole", "inner"] { try await host.sctl("apps", "delete", name) }
         try await ChildProcess.check("umount", [point])
     }
 

@@ -59,17 +59,13 @@ extension StellarCluster.Node {
     }
 
     /// Logs in on this host, which has no daemon, with a role that `node` grants.
-    func logIn(through node: StellarCluster.Node, apps: String) async throws {
-        let login = try await node.sctl(
-            "cluster",
-            "access",
-            "grant",
-            "ci",
-            "--role",
-            "deploy",
-            "--apps",
-            apps,
-            "--ports=8080"
+    ///
+    /// - Parameter apps: The pattern that the login is limited to; nil for all apps.
+    func logIn(through node: StellarCluster.Node, apps: String? = nil) async throws {
+        let grant = ["--addr", node.socket, "cluster", "access", "grant", "ci", "--role", "deploy"]
+        let login = try await ChildProcess.check(
+            BuiltProduct.path("sctl"),
+            grant + (apps.map { ["--apps", $0] } ?? [])
         )
         let result = try await asUser("sctl login \(try file("ci.login", login))")
         try #require(result.status == 0, "\(result)")

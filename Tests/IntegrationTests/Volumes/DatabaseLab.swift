@@ -61,13 +61,15 @@ final class DatabaseLab {
         _ fields: String...,
         service: String = "db",
         command: String? = nil,
+        order: String? = nil,
         other: String? = nil
     ) throws -> String {
+        let order = order.map { #", "order": "\#($0)""# } ?? ""
         let arguments = command.map { #""args": ["sh", "-c", "\#($0)"], "# } ?? ""
         let common = """
             "name": "\(service)", "image": "\(image)", "process": {\(arguments)"env": ["POSTGRES_PASSWORD=secret"]},
             "stop_grace_period": "10m", "max_freeze": "30s",
-            "lost_after": "10s", "update": {"min_healthy_time": "100ms"}
+            "lost_after": "10s", "update": {"min_healthy_time": "100ms"\(order)}
             """
         let services = ["{\(([common] + fields).joined(separator: ", "))}"] + (other.map { [$0] } ?? [])
         let text = #"{"name": "shop", "services": [\#(services.joined(separator: ", "))]}"#

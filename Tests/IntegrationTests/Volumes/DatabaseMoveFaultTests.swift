@@ -5,7 +5,7 @@ import Testing
 
 /// PostgreSQL keeps every acknowledged row when a daemon is killed or a node is cut off at any step of a move.
 @Suite(
-    .tags(.full, .soakInParts),
+    .tags(.full, .soakInParts, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres),
     .timeLimit(.minutes(60))
 )

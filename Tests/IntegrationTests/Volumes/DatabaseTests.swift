@@ -4,7 +4,7 @@ import Testing
 
 /// PostgreSQL keeps every acknowledged row through deploys, drains, and the loss of disks and nodes.
 @Suite(
-    .tags(.full),
+    .tags(.full, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres),
     .timeLimit(.minutes(20))
 )
@@ -115,7 +115,7 @@ struct DatabaseTests {
         let placed = #""node": "\#(node.name)""#
         for version in 1...2 {
             let command = "trap exit INT; sleep 100\(version) & wait"
-            try await node.sctl("apps", "create", "-f", lab.file(placed, command: command))
+            try await node.sctl("apps", "create", "-f", lab.file(placed, command: command, order: "start_first"))
         }
         try await requireEqual(lab.databases().map(\.id), ["shop.db.1"])
         try await node.sctl("apps", "create", "-f", lab.file(placed, volume))

@@ -2,7 +2,11 @@ import StellarTestKit
 import Testing
 
 /// Volume commands against a container that attacks them through its files.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(10))
+)
 struct HostileVolumeTests {
     @Test func changingTreeRevealsAndDamagesNothing() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in

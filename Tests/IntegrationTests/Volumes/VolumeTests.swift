@@ -3,7 +3,11 @@ import StellarTestKit
 import Testing
 
 /// Checks that volume data outlives containers and moves with its replica.
-@Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(20))
+)
 struct VolumeTests {
     private func app(_ image: String, _ change: String, volumes: String = #""data:/data""#) -> String {
         #"""

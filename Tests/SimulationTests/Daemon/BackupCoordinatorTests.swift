@@ -1,6 +1,5 @@
 import SimulatedGossip
 import StellarAPI
-import StellarBackup
 import StellarCore
 import StellarState
 import StellarStore
@@ -8,6 +7,7 @@ import SwiftProtobuf
 import Synchronization
 import Testing
 
+@testable import StellarBackup
 @testable import StellarOrchestrator
 @testable import StellarSimulator
 
@@ -18,7 +18,9 @@ import Testing
             let notes = Mutex(0)
             if isReleased { cluster.after(60_000_000_000) { cluster.storage?.isLocked = false } }
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                try await daemon.apps.context.backUp("shop", reason: "as requested") { _ in notes.withLock { $0 += 1 } }
+                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in
+                    notes.withLock { $0 += 1 }
+                }
             }
             if case .failure(let error)? = result { return error.message }
             return result == nil ? "never ended" : "saved after \(notes.withLock { $0 }) notes"
@@ -31,7 +33,7 @@ import Testing
             let forged = Retirement(.node(key: "ff"), sequence: .max, time: 0)
             cluster.storage?.snapshots.append(RepositorySnapshot(id: "forged", time: 0, paths: [], tags: [forged.tag]))
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                try await daemon.apps.context.backUp("shop", reason: "as requested") { _ in }
+                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in }
             }
             if case .failure(let error)? = result { return error.message }
             return "no error"
@@ -46,10 +48,8 @@ import Testing
                 settings?.isOff = true
                 _ = try await daemon.store.write([Tables.backupSettings.put(settings, at: .only)])
                 guard let app = await daemon.apps.commands.latest("shop") else { return [] }
-                return [Requester(), .restricted].map { requester in
-                    Requester.$current.withValue(requester) {
-                        try? daemon.apps.context.reasonToBackUp(app, before: app, choice: true)
-                    }
+                return [Requester.admin, .restricted].map { requester in
+                    try? daemon.apps.context.reasonToBackUp(app, before: app, choice: true, by: requester)
                 }
             }
             return ((try? result?.get()) ?? []).map { $0 ?? "refused" }.joined(separator: ", ")
@@ -57,23 +57,20 @@ import Testing
         #expect(outcome == "as requested, refused")
     }
 
-    @Test func aBackupWithoutRecordsOfItsVolumesIsFound() async throws {
+    @Test func aLocationInAnOlderFormatIsRefusedAndLeftAlone() async throws {
         let outcome = try await afterFirstBackup { cluster in
-            func isKnown() -> Bool { cluster.lives[0]?.daemon?.store.lastBackup(of: DatabaseCluster.volume) != nil }
-            _ = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                let volumes = daemon.store.keys(in: Tables.volumeBackups)
-                _ = try await daemon.store.write(volumes.map { Tables.volumeBackups.put(nil, at: $0) })
+            for index in cluster.storage?.snapshots.indices ?? 0..<0 {
+                cluster.storage?.snapshots[index].tags.removeAll { $0.hasPrefix("format=") }
             }
-            cluster.run(for: .seconds(10))
-            let before = isKnown()
-            for node in cluster.up {
-                guard let life = cluster.lives[node], let backups = life.backups else { continue }
-                cluster.task(life) { await backups.run() }
+            let before = cluster.storage?.snapshots.map(\.id)
+            let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
+                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in }
             }
-            cluster.run(for: .seconds(70))
-            return "\(before), then \(isKnown())"
+            guard cluster.storage?.snapshots.map(\.id) == before else { return "the location changed" }
+            if case .failure(let error)? = result { return error.message }
+            return "no error"
         }
-        #expect(outcome == "false, then true")
+        #expect(outcome.contains("from a Stellar version before 0.6"))
     }
 
     @Test func aRestoreLeavesAVolumeOnANodeThatMissedAPing() async throws {

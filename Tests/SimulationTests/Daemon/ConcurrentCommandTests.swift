@@ -33,7 +33,7 @@ import Testing
 
     static let cases: [Case] = [
         Case(majority: [.deploy("2"), .rotate], isolated: [.scale(3)], running: "222k", secret: "new"),
-        Case(majority: [delete], isolated: [stopKiosk, .rotate, .rollBack], running: ""),
+        Case(majority: [delete], isolated: [stopKiosk, .rotate], running: ""),
         Case(majority: [delete, .deploy("2")], isolated: [stopKiosk], running: "22k"),
         Case(majority: [.deploy("2")], isolated: [.rotate, .run(.delete("shop.kiosk"))], running: "22", secret: "new"),
         Case(majority: [.scale(4), .rotate], isolated: [stopKiosk], running: "1111", secret: "new"),
@@ -44,7 +44,7 @@ import Testing
         Case(majority: [.scale(4)], isolated: [.deploy("2", replicas: 1)], running: "2k"),
         Case(majority: [.run(.stop("shop.web"))], isolated: [.scale(3)], running: "k"),
         Case(majority: [.deploy("2")], isolated: [.deploy("bad"), .scale(3)], running: "222k"),
-        Case(majority: [.deploy("2")], isolated: [.rollBack], running: "22k", lost: ["0"]),
+        Case(majority: [.deploy("2")], isolated: [.rollBack], running: "00k", lost: ["2"]),
         Case(majority: [.deploy("2")], isolated: [.deploy("3")], running: "33k", lost: ["2"]),
         Case(majority: [.deploy("1", replicas: 3)], isolated: [.deploy("2")], running: "22k", lost: ["1"]),
         Case(majority: [.deploy("1", replicas: 3)], isolated: [.deploy("2", replicas: 3)], running: "222k"),
@@ -109,7 +109,7 @@ import Testing
             let versions = cluster.hosts.flatMap(\.containers.values).compactMap { $0.service.secretVersions["key"] }
             let secrets = versions.map { store?.secret("key", version: $0, of: "shop")?.bytes }
             let lost = Self.snapshot(of: cluster)?.lostDeploys.flatMap {
-                $0.app.service(named: "web")?.process.args ?? []
+                $0.release.app.service(named: "web")?.process.args ?? []
             }
             return (cluster.versions.joined(), secrets, lost)
         }
@@ -122,9 +122,9 @@ import Testing
     @Test func theMajorityNeverGoesBackEvenBriefly() async throws {
         let hasChanged = try await ClusterSimulation.with(1) { cluster in
             Self.run(Self.cases[0], in: cluster)
-            let before = cluster.shop(on: 0)?.revisionHash
+            let before = cluster.shop(on: 0)?.release.hash
             return cluster.run(within: .seconds(90), every: .milliseconds(20)) {
-                cluster.shop(on: 0)?.revisionHash != before
+                cluster.shop(on: 0)?.release.hash != before
             }
         }
         #expect(!hasChanged)
@@ -140,7 +140,7 @@ import Testing
             cluster.run(for: .seconds(120))
             let counts = [alerts(after: .scale(1)), alerts(after: .deploy("3"))]
             let history = cluster.lives[1]?.daemon.map { AppHistory(of: "shop", in: $0.store) }
-            return counts + [history?.revisions.count { $0.wasLost == true }]
+            return counts + [history?.revisions.count { $0.wasLost }]
         }
         #expect(found == [1, 0, 1])
     }
@@ -157,7 +157,7 @@ import Testing
             let before = alerts()
             Self.perform([.rollBack], on: 0, in: cluster)
             return [
-                before, history.flatMap { $0.app.service(named: "web")?.process.args ?? [] }, cluster.versions,
+                before, history.flatMap { $0.release.app.service(named: "web")?.process.args ?? [] }, cluster.versions,
                 alerts(),
             ]
         }
@@ -187,29 +187,14 @@ import Testing
 
     @Test func aRemovalThatHoldsLeavesNoRecords() async throws {
         let left: [String]? = try await ClusterSimulation.with(1) { cluster in
-            Self.run(Case(majority: [Self.delete], isolated: [.rollBack], running: ""), in: cluster)
+            Self.run(Case(majority: [Self.delete], isolated: [.scale(3), .rotate], running: ""), in: cluster)
             cluster.run(for: .seconds(180))
             return cluster.lives[1]?.daemon.map { daemon in
-                [StoreBucket.removals, StoreBucket.rollouts, StoreBucket.amendments].flatMap {
+                [StoreBucket.removals, StoreBucket.rollouts, StoreBucket.overrides].flatMap {
                     daemon.store.entries($0)
                 }.map(\.key.key)
             }
         }
         #expect(left == [])
-    }
-
-    @Test func aBackupWithoutStampsKeepsTheCommandsOfBothSides() async throws {
-        let saved: Service? = try await ClusterSimulation.with(1) { cluster in
-            Self.run(Case(majority: [.rollBack], isolated: [.scale(3)], running: ""), in: cluster)
-            cluster.run(for: .seconds(120))
-            let entries = Tables.foldingAmendments(
-                in: cluster.lives[1]?.daemon?.store.everything.filter { !$0.isTombstone } ?? []
-            )
-            let restored = Tables.changes(restoring: entries.map { StoreChange($0.key, $0.value) }, over: [])
-            let value = restored.first { $0.key == Tables.apps.storeKey("shop") }?.value
-            return value.flatMap { DesiredApp($0) }?.app.service(named: "web")
-        }
-        #expect(saved?.process.args == ["0"])
-        #expect(saved?.replicas == 3)
     }
 }

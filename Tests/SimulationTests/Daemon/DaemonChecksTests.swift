@@ -129,9 +129,8 @@ struct DaemonChecksTests {
         #expect(found == [.lost])
     }
 
-    @Test(arguments: [StoreBucket.amendments, StoreBucket.choices]) func detectsLostAmendment(
-        bucket: String
-    ) async throws {
+    @Test func detectsLostOverride() async throws {
+        let bucket = StoreBucket.overrides
         let found = try await violations { cluster in
             cluster.cutOff(2)
             cluster.run(for: .seconds(60))
@@ -190,7 +189,7 @@ struct DaemonChecksTests {
             guard var other = cluster.shop(on: 0), let command = cluster.ledger.commands[0].version else { return }
             other.app.services[0].process.args = ["other"]
             let number = cluster.ledger.begin(
-                CommandLedger.Command(app: "shop", kind: .rollout(.resume), node: 0, time: 0)
+                CommandLedger.Command(app: "shop", kind: .rollback, node: 0, time: 0)
             )
             cluster.ledger.end(number, .acknowledged(command), report: .init(other, command: command))
         }

@@ -24,6 +24,15 @@ struct DaemonSeedTests {
         #expect(output.contains("\(seeds) passed, 0 failed"))
     }
 
+    /// A stop of an app that was created again, while the node that had deleted it was collecting its records.
+    @Test func rolloutRegressionsPass() async throws {
+        let output = try await ChildProcess.check(
+            BuiltProduct.path("stellar-simulator"),
+            ["--rollouts", "--seeds", "2066"]
+        )
+        #expect(output.contains("1 passed, 0 failed"))
+    }
+
     /// These seeds have found defects. A change in timing can make them take another course.
     @Test func backupRegressionsPass() async throws {
         let output = try await ChildProcess.check(

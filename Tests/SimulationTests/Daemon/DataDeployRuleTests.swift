@@ -112,9 +112,11 @@ struct DataDeployRuleTests {
             guard kind == "migrated" else { return }
             test.deploy(
                 Self.shop(database, Self.service("app", 3, .neverStarts), Self.service("helper", 1)),
-                refusal: "was not rolled back"
+                refusal: "what an earlier failed deploy has left"
             )
-            test.run(.rollout("shop", .undo))
+            test.expect(test.programs, ["app 2", "db 1", "helper 1"])
+            test.rollBack(refusal: "may have migrated")
+            test.rollBack(confirms: true)
             test.expect(test.programs, ["app 1", "db 1", "helper 1"])
         }
     }
@@ -169,7 +171,7 @@ struct DataDeployRuleTests {
         try await Self.with(old) { test in
             test.deploy(Self.shop(Self.service("db", 2, .crashes, volume: true)), refusal: "may have migrated")
             for host in test.cluster.hosts { host.badVariables = ["OLD=1"] }
-            test.deploy(old, refusal: "but shop.db.0 fails with that version too")
+            test.deploy(old, refusal: "which is what an earlier failed deploy has left")
         }
     }
 
@@ -231,7 +233,7 @@ struct DataDeployRuleTests {
 
     /// The user's own image migrates the database, and fails only as a worker.
     @Test(arguments: [UpdatePolicy.Order.startFirst, .stopFirst], [nil, UpdatePolicy.FailureAction.rollback])
-    func aFailedRollbackGivesWayToTheVersionThatWorks(
+    func theVersionThatWorksKeepsServingIfTheOldOneCannotStart(
         order: UpdatePolicy.Order,
         action: UpdatePolicy.FailureAction?
     ) async throws {
@@ -241,16 +243,17 @@ struct DataDeployRuleTests {
         try await Self.with(Self.shop(first)) { test in
             for host in test.cluster.hosts { host.badVariables = ["SCHEMA=1"] }
             var app = Self.service("app", 2)
+            app.update.order = order
             app.update.onFailure = action
             var worker = Self.service("worker", 2)
             worker.process.env = ["SCHEMA=1"]
             worker.dependsOn = ["app": .healthy]
-            guard action == nil else {
-                test.deploy(Self.shop(app, worker), refusal: "previous version fails too")
-                test.run(.rollout("shop", .undo), refusal: "already rolling back")
-                return test.expect(test.programs.contains("app 2"), order == .startFirst)
-            }
-            test.deploy(Self.shop(app, worker), refusal: "went back to the new one. Fix the new version")
+            let goesBack = order == .startFirst || action == .rollback
+            test.deploy(
+                Self.shop(app, worker),
+                refusal: goesBack ? "ran before failed too" : "that would stop shop.app"
+            )
+            guard order == .startFirst || action == nil else { return test.expect(test.programs, []) }
             test.expect(test.programs, ["app 2"])
             test.run(.stop("shop"))
             test.expect(test.programs, [])
@@ -270,18 +273,27 @@ struct DataDeployRuleTests {
             return Self.shop(app, agent)
         }
         try await Self.with(shop(1)) { test in
-            test.deploy(shop(2, .crashes), refusal: "is paused")
+            test.deploy(shop(2, .crashes), refusal: "was not rolled back")
             test.run(.stop("shop"))
             test.run(AppCommand.delete("shop.agent"))
-            test.run(.start("shop"), refusal: "may have migrated")
+            test.attempt { try await $0.commands.run(.start("shop")) { _ in } }
             test.wait(40)
+            // Each replica comes back with the version that its data has.
+            let starts = Dictionary(grouping: test.starts.filter { $0.id.service == "app" }, by: \.id.replica)
+            test.expect(
+                starts.values.map { Set($0.suffix(2).map { $0.process.args[1] }) }.sorted {
+                    $0.contains("1") && !$1.contains("1")
+                },
+                [["1"], ["2"]]
+            )
+            test.run(.stop("shop"))
             test.expect(test.programs, [])
             test.run(.deploy(shop(3), extent: DeployExtent(startsStopped: true)))
             test.expect(test.programs, ["agent 3", "agent 3", "agent 3", "app 3", "app 3"])
         }
     }
 
-    @Test func aStoppedDeployDoesNotResumeWhenItsNodeIsBack() async throws {
+    @Test func aServiceThatIsStoppedWhileItsDeployWaitsStaysStopped() async throws {
         try await Self.with(Self.shop(Self.service("app", 1, volume: true))) { test in
             let home = test.cluster.hosts.firstIndex { !$0.running.isEmpty } ?? 0
             let other = (home + 1) % 3
@@ -296,7 +308,7 @@ struct DataDeployRuleTests {
             test.cluster.restart(home)
             test.wait(40)
             test.expect(test.programs, [])
-            test.run(.rollout("shop", .undo))
+            test.rollBack(confirms: true)
             test.run(.start("shop"))
             test.expect(test.programs, ["app 1"])
             test.expect(test.started.contains("app 2"), false)
@@ -339,6 +351,21 @@ struct DataDeployRuleTests {
                 next.process.args += ["starts-in=50"]
             }
             test.deploy(Self.shop(next), refusal: isMistyped ? "its new health check fails" : nil)
+        }
+    }
+
+    /// The other side of a partition changes a setting later, and so wins with the old image.
+    @Test func aConflictDowngradesNothing() async throws {
+        try await Self.with(Self.shop(Self.service("app", 1, volume: true), Self.service("helper", 1))) { test in
+            test.cluster.cutOff(2)
+            test.wait(40)
+            let upgrade = Self.shop(Self.service("app", 2, volume: true), Self.service("helper", 1))
+            test.run(on: 0) { try await $0.create(upgrade) { _ in } }
+            test.deploy(Self.shop(Self.service("app", 1, volume: true), Self.service("helper", 2)))
+            test.cluster.reconnect()
+            test.wait(120)
+            test.expect(test.started.filter { $0.hasPrefix("app") }, ["app 1", "app 2"])
+            test.expect(test.programs, ["app 2", "helper 2"])
         }
     }
 

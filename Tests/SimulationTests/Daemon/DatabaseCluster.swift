@@ -112,6 +112,13 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
         run(.deploy(app), refusal: refusal, sourceLocation: sourceLocation)
     }
 
+    /// Does what `sctl rollback shop` does, with `--yes` if `confirms` is true.
+    func rollBack(confirms: Bool = false, refusal: String? = nil, sourceLocation: SourceLocation = #_sourceLocation) {
+        run(refusal: refusal, sourceLocation: sourceLocation) {
+            try await $0.rollback("shop", to: "", confirms: confirms) { _ in }
+        }
+    }
+
     func move(to node: String?, refusal: String? = nil, sourceLocation: SourceLocation = #_sourceLocation) {
         run(refusal: refusal, sourceLocation: sourceLocation) {
             _ = try await $0.volumes.move("shop", to: node) { _ in }

@@ -82,35 +82,32 @@ struct DeployOrderTests {
                 #expect(failure?.contains("exited with status 1") == true)
             }
             test.deploy(broken, refusal: "exited with status 1")
-            test.run(.scale("shop.web", replicas: 3))
+            test.run(.scale("shop.web", replicas: 3), refusal: "not found")
             test.run(.stop("shop"))
             test.expect(test.programs, [])
             test.run(.start("shop"))
-            test.run(.scale("shop.web", replicas: 2))
-            test.run(.rollout("shop", .undo), refusal: "no earlier version")
-            test.run(.rollout("shop", .resume), refusal: "exited with status 1")
-            test.expect(test.started.count { $0 == "migrate 1" }, 3)
+            test.rollBack(refusal: "no earlier version")
+            test.expect(test.started.count { $0 == "migrate 1" }, 2)
             test.deploy(fixed)
             test.expect(test.started.contains("web 1"), false)
             test.expect(test.programs, ["db 1", "web 2", "web 2", "worker 2"])
         }
     }
 
-    /// The paused deploy also removes the worker, which runs until the deploy has succeeded.
+    /// The deploy would also remove the worker, which stays.
     @Test(arguments: [false, true], ["start", "rollback", "up", "failed up"])
-    func aPausedDeployCanBeStopped(asJob: Bool, next: String) async throws {
+    func everyCommandWorksAfterADeployHasStopped(asJob: Bool, next: String) async throws {
         let fixed = try Self.shop(3, asJob: asJob)
         var broken = try Self.shop(2, migrationExits: 3, asJob: asJob)
         broken.services.removeAll { $0.name == "worker" }
         var pausing = broken
         for index in pausing.services.indices { pausing.services[index].update.onFailure = .pause }
         try await DatabaseCluster.with(Self.shop(1, asJob: asJob)) { [broken, pausing] test in
-            test.deploy(pausing, refusal: "is paused")
+            test.deploy(pausing, refusal: "was not rolled back")
             test.run(.stop("shop"))
-            test.run(.rollout("shop", .resume), refusal: "Start it first")
             test.deploy(pausing, refusal: "Start it first")
             let up = DeployExtent(startsStopped: true)
-            if next == "rollback" { test.run(.rollout("shop", .undo)) }
+            if next == "rollback" { test.rollBack() }
             if next == "failed up" { test.run(.deploy(broken, extent: up), refusal: "was rolled back") }
             test.wait(40)
             test.expect(test.programs, [])
@@ -122,19 +119,20 @@ struct DeployOrderTests {
         }
     }
 
-    @Test(arguments: [false, true], ["up", "resume"])
+    @Test(arguments: [false, true], ["up", "start"])
     func aMigrationThatAStopCancelledRunsAgain(asJob: Bool, next: String) async throws {
         let second = try Self.shop(2, asJob: asJob)
         try await DatabaseCluster.with(Self.shop(1, asJob: asJob)) { test in
             test.cluster.command(seconds: 0) { try await $0.create(second) { _ in } }
             _ = test.cluster.run(within: .seconds(60)) { test.started.contains("migrate 2") }
-            test.run(.rollout("shop", .pause))
             test.run(.stop("shop"))
             test.wait(20)
             test.expect(test.programs, [])
-            if next == "resume" { test.run(.start("shop")) }
-            let up = AppCommand.deploy(second, extent: DeployExtent(startsStopped: true))
-            test.run(next == "up" ? up : .rollout("shop", .resume))
+            if next == "start" {
+                test.run(.start("shop"))
+                test.expect(test.programs, ["db 1", "web 1", "web 1", "worker 1"])
+            }
+            test.run(.deploy(second, extent: DeployExtent(startsStopped: true)))
             test.expect(test.started.count { $0 == "migrate 2" }, 2)
             test.expect(test.programs, ["db 1", "web 2", "web 2", "worker 2"])
         }

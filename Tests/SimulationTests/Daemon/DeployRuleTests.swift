@@ -126,13 +126,67 @@ struct DeployRuleTests {
             cluster.powerOff(home)
             cluster.run(for: .seconds(20))
             for _ in 0..<2 { try cluster.deploy(version, fields, replicas: 1, on: cluster.up[0]) }
-            let absent = cluster.shop(on: cluster.up[0])?.rollout?.absentServices
+            let available = cluster.views(of: cluster.up[0]).availableIDs
+            let isWaiting = cluster.shop(on: cluster.up[0])?.isWaitingForNode(available: available)
             cluster.reconnect()
             cluster.restart(home)
             cluster.run(for: .seconds(240))
-            return (absent, cluster.versions, cluster.rollout)
+            return (isWaiting, cluster.versions, cluster.rollout)
         }
-        #expect(found == (["web"], [version == "sick" ? "1" : "2"], nil))
+        #expect(found == (true, [version == "sick" ? "1" : "2"], nil))
+    }
+
+    @Test(arguments: [true, false], [#"2", "http-500"#, "2"])
+    func aNodeThatWasAwayKeepsItsOldReplicaUntilTheNewOneHasAnswered(leavesFirst: Bool, version: String) async throws {
+        let found = try await ClusterSimulation.with(1) { cluster in
+            let fields = #""node": "n1", "endpoints": ["shop.test:80/http"]"#
+            try cluster.deploy("1", fields, replicas: 1)
+            if leavesFirst {
+                cluster.crash(1)
+                cluster.run(for: .seconds(20))
+            }
+            try cluster.deploy(version, fields, replicas: 1, seconds: 0)
+            if !leavesFirst {
+                _ = cluster.run(within: .seconds(60), every: .milliseconds(10)) { cluster.versions.contains("2") }
+                cluster.crash(1)
+            }
+            cluster.run(for: .seconds(40))
+            cluster.restart(1)
+            let lostOld = cluster.run(within: .seconds(90), every: .milliseconds(50)) {
+                !cluster.versions.contains("1")
+            }
+            cluster.run(for: .seconds(60))
+            return (lostOld, cluster.versions, cluster.rollout)
+        }
+        #expect(found == (version == "2" ? (true, ["2"], nil) : (false, ["1"], nil)))
+    }
+
+    @Test func aRepeatedDeployKeepsTheOldReplicaUntilTheNewOneHasAnswered() async throws {
+        let found = try await ClusterSimulation.with(1) { cluster in
+            let fields = #""endpoints": ["shop.test:80/http"]"#
+            try cluster.deploy("1", fields, replicas: 1)
+            for _ in 0..<2 { try cluster.deploy(#"2", "starts-in=8", "http-500"#, fields, replicas: 1, seconds: 2) }
+            let lostOld = cluster.run(within: .seconds(90), every: .milliseconds(50)) {
+                !cluster.versions.contains("1")
+            }
+            return (lostOld, cluster.hosts.flatMap(\.starts).count)
+        }
+        #expect(found == (false, 2))
+    }
+
+    @Test func aFirstDeployWhoseURLFailsIsNoTargetForARollback() async throws {
+        @Sendable func app(_ arguments: String) throws -> App {
+            try Self.app(
+                Self.service("db", #""db""#, host: "db.test"),
+                Self.service("web", arguments, #", "depends_on": ["db"]"#)
+            )
+        }
+        let target = try await ClusterSimulation.with(1) { cluster in
+            cluster.command { _ = try? await $0.create(app(#""1", "http-500""#)) { _ in } }
+            cluster.command { try await $0.create(app(#""2""#)) { _ in } }
+            return cluster.shop(on: 0).map { ($0.hasSucceeded, $0.release.parent) }
+        }
+        #expect(target?.0 == true && target?.1 == nil)
     }
 
     @Test(arguments: [3, 30]) func deployWaitsOnlyForAShortRestart(seconds: Int) async throws {
@@ -185,13 +239,13 @@ struct DeployRuleTests {
             cluster.powerOff(1)
             cluster.run(for: .seconds(20))
             cluster.command { _ = try? await $0.create(app(web: "2", database: database)) { _ in } }
-            let waiting = cluster.rollout
+            let waiting = cluster.rollout != nil
             cluster.reconnect()
             cluster.restart(1)
             cluster.run(for: .seconds(120))
             return (waiting, cluster.versions)
         }
-        #expect(found == (database == "1" ? nil : .paused, ["2", "db\(database)"]))
+        #expect(found == (database != "1", ["2", "db\(database)"]))
     }
 
     @Test(arguments: [(#""8080:1""#, "1"), (#""8080:80", "8081:1""#, "2")])

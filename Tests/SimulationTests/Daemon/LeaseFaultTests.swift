@@ -72,8 +72,7 @@ struct LeaseFaultTests {
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once + #", "lost_after": "90s""#)
-            try cluster.deploy("2", #""lost_after": "5s", "update": {"min_healthy_time": "60s"}"#, seconds: 10)
-            cluster.command { try await $0.rollout("shop", .pause) { _ in } }
+            try cluster.deploy("2", #""lost_after": "5s", "update": {"min_healthy_time": "5m"}"#, seconds: 10)
             let lost = cluster.hosts.firstIndex { host in
                 host.running.contains { host.containers[$0]?.service.runsOnce == true }
             }
@@ -84,8 +83,7 @@ struct LeaseFaultTests {
             )
             return (cluster.versions.count, moves)
         }
-        // The paused rollout has an extra replica, so the lost node had two of four.
-        #expect(found == (4, [[], []]))
+        #expect(found == (4, [[]]))
     }
 
     @Test(arguments: ClusterSimulation.seeds) func replicaKeepsRunningAfterOnceIsRemoved(seed: UInt64) async throws {

@@ -85,14 +85,14 @@ struct LongAbsenceTests {
             cluster.run(for: .seconds(20))
             cluster.give(.create(try ClusterSimulation.shop("2")), about: "shop", on: 2)
             cluster.run(for: .seconds(3))
-            let rollout = cluster.shop(on: 2)?.rollout?.state
+            let rollout = cluster.shop(on: 2)?.rollout?.update
             cluster.crash(2)
             cluster.give(.delete, about: "shop", on: 0)
             cluster.run(for: .seconds(60))
             cluster.passMonths()
             return (rollout, Self.settle(cluster))
         }
-        #expect(rollout == .running && found == ([], []), "\(found)")
+        #expect(rollout != nil && found == ([], []), "\(found)")
     }
 
     @Test func aCommandFromAPartitionOfMonthsIsQuarantined() async throws {

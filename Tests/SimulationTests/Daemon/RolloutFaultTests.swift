@@ -84,18 +84,6 @@ struct RolloutFaultTests {
         #expect(found == ["2", "2", "2"])
     }
 
-    @Test(arguments: [0, FeatureLevel.current]) func aNewSettingNeedsAllNodesToReadIt(level: UInt32) async throws {
-        let found = try await ClusterSimulation.with(1) { cluster in
-            var announcement = NodeAnnouncement(address: cluster.node(2).address)
-            announcement.featureLevel = level
-            cluster.gossip.update(2, metadata: try announcement.metadata().bytes)
-            try cluster.deploy("1", #""node": "n1""#)
-            try cluster.deploy("2", #""node": "n1", "backup_exclude": ["/cache"]"#)
-            return cluster.versions
-        }
-        #expect(found == (level == 0 ? ["1", "1", "1"] : ["2", "2", "2"]))
-    }
-
     @Test(arguments: ClusterSimulation.seeds) func troubledNodeUpdatesReplicasOneAtATime(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""node": "n1""#)

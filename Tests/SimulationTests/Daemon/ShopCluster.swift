@@ -73,9 +73,7 @@ extension ClusterSimulation {
     /// The first node that runs a replica.
     var home: Int { counts.firstIndex { $0 > 0 } ?? 0 }
 
-    var rollout: Rollout.State? {
-        up.first.flatMap { lives[$0]?.daemon?.apps.context.cache.current.apps["shop"]?.rollout?.state }
-    }
+    var rollout: Rollout.Phase? { up.first.flatMap { shop(on: $0)?.rollout?.phase } }
 
     /// The number of replicas that are moving to another node.
     var moves: Int {

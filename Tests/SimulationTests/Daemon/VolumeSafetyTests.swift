@@ -9,13 +9,11 @@ import Testing
 struct VolumeSafetyTests {
     @Test func onlyAnAdminSeesWhyTheBackupOfADeployFailed() async throws {
         try await DatabaseCluster.with(DatabaseCluster.shop()) { test in
-            let cases = [(Requester(), "failed: nas.example"), (.restricted, "failed (an admin can see why")]
+            let cases = [(Requester.admin, "failed: nas.example"), (.restricted, "failed (an admin can see why")]
             for (requester, text) in cases {
                 test.run(refusal: text) { apps in
                     apps.context.backUpApps { _, _ in throw StellarError(.unavailable, "nas.example is down") }
-                    _ = try await Requester.$current.withValue(requester) {
-                        try await apps.context.backUp("shop", reason: "as requested") { _ in }
-                    }
+                    _ = try await apps.context.backUp("shop", reason: "as requested", for: requester) { _ in }
                 }
             }
         }
@@ -38,6 +36,7 @@ struct VolumeSafetyTests {
         try await DatabaseCluster.with(DatabaseCluster.shop { $0.volumes = [] }) { test in
             var app = DatabaseCluster.shop { $0.volumes = [] }
             app.services[0].process.args = ["2"]
+            app.services[0].update.order = .startFirst
             test.deploy(app)
             test.expect(test.running.joined(), contains: "shop.db.1")
             test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = scope })
@@ -203,7 +202,11 @@ struct VolumeSafetyTests {
             test.deploy(DatabaseCluster.shop { $0.name = "postgres" })
             test.expect(test.running, ["shop.postgres.0 on n0"])
             test.expect(test.cluster.volumeLedger.branches.count, 1)
-            test.run { try await $0.commands.run(.deploy(renamed), allowsEmptyVolumes: true) { _ in } }
+            test.run { apps in
+                var request = ChangeRequest(.deploy(renamed))
+                request.allowsEmptyVolumes = true
+                try await apps.commands.run(request) { _ in }
+            }
             test.expect(test.cluster.hosts.map(\.disk.volumes.count).reduce(0, +), 2)
         }
     }
@@ -329,16 +332,16 @@ struct VolumeSafetyTests {
         }
     }
 
-    @Test func aVolumeCanMoveWhileARolloutIsPaused() async throws {
+    @Test func aVolumeCanMoveAfterADeployHasStopped() async throws {
         try await DatabaseCluster.with { test in
             let broken = DatabaseCluster.shop { service in
                 service.process.args = ["db", "exit", "1", "after", "3"]
                 service.update.minHealthyTime = .seconds(10)
                 service.update.onFailure = .pause
             }
-            test.deploy(broken, refusal: "is paused")
+            test.deploy(broken, refusal: "was not rolled back")
             test.attempt { _ = try await $0.volumes.move("shop.data", to: "n1") { _ in } }
-            test.run(.rollout("shop", .undo))
+            test.rollBack()
             test.expect(test.running, ["shop.db.0 on n1"])
         }
     }

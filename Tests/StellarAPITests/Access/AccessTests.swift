@@ -45,15 +45,11 @@ import Testing
         }
     }
 
-    @Test func unauthenticatedClientsCanOnlyGetCAJoinOrLogIn() {
+    @Test func unauthenticatedClientsCanOnlyGetCAOrJoin() {
         let open = APISchema.shared.requests.keys.filter { path in
             RPCMethod(path: path).map { MethodAccess.needed(for: $0) == .everyone } ?? true
         }
-        #expect(
-            Set(open) == [
-                StellarMethods.Access.authority.path, StellarMethods.Access.join.path, StellarMethods.Access.login.path,
-            ]
-        )
+        #expect(Set(open) == [StellarMethods.Access.authority.path, StellarMethods.Access.join.path])
     }
 
     @Test func aRoleCanBeLimitedToApps() {

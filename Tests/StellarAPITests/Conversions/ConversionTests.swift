@@ -42,48 +42,13 @@ import Testing
             {"name": "bare", "image": "bare", "health_check": {"type": "none"}}]}
         """
 
-    /// A service that uses every setting of the original's messages.
-    static let original = Service(
-        name: "web",
-        image: "localhost:5000/shop/web:1.2",
-        runtime: "io.containerd.runtime.v1.linux",
-        snapshotter: "native",
-        node: "ctr-01",
-        process: Service.Process(uid: 0, gid: 7, args: ["/bin/web"], env: ["A=1"]),
-        labels: ["tier": "front"],
-        mounts: [Mount(source: "/srv", destination: "/data", options: ["ro"])],
-        endpoints: [
-            Endpoint(
-                service: "www",
-                protocol: .http,
-                host: "shop.example.com",
-                port: 8080,
-                http: Endpoint.HTTP(
-                    tls: true,
-                    timeouts: .seconds(90),
-                    proxyTryDuration: .milliseconds(250),
-                    proxyFailTimeout: .seconds(10),
-                    limits: "1MB",
-                    proxyUpstreamHeaders: ["X-A": "1", "X-B": "2"]
-                )
-            )
-        ],
-        replicas: 3,
-        placementPreference: PlacementPreference(nodeIDs: ["ctr-00"], labels: ["zone": "a"]),
-        restart: .never
-    )
-
-    @Test func originalFormatRoundTrips() throws {
-        let app = App(name: "shop", labels: ["env": "prod"], services: [Self.original])
-        try expectEqual(App(request: ApplicationCreateRequest(inOriginalFormat: app)), app)
-    }
-
     @Test func appRoundTripsThroughProtobuf() throws {
         let app = try AppFile.parse(Self.file)
         let bytes: [UInt8] = try ApplicationCreateRequest(app).serializedBytes()
         try expectEqual(App(request: ApplicationCreateRequest(serializedBytes: bytes)), app)
         for service in app.services {
-            try expectEqual(Service(ServiceExtension.decode(ServiceExtension.encode(service))), service)
+            #expect(ServiceExtension.decode(ServiceExtension.encode(service)) == service)
+            #expect(RuntimeService(service).decodedSpec == service)
             #expect(ServiceExtension.encode(service) == ServiceExtension.encode(service))
         }
     }
@@ -99,53 +64,14 @@ import Testing
         #expect(RPCError(.unknown, "x").fieldViolations.isEmpty)
     }
 
-    @Test func srvOptionsUseTypedAndLegacyFields() throws {
+    @Test func srvOptionsRoundTripAndAreValidated() throws {
         let options = Record.SRVOptions(service: "web", protocol: "tcp", priority: 1, weight: 2, port: 65535)
         let record = Record(type: .srv, name: "a", value: "b", options: options)
         let message = NameserverRecord(record)
-        #expect(message.hasOptions && !message.typed.hasOptions)
-        try expectEqual(Record(message.typed), record)
+        try expectEqual(Record(message), record)
         var wrong = message
         wrong.srv.port = 65536
         #expect(throws: RecordError.self) { try Record(wrong) }
-    }
-
-    /// The original's client has none of the new fields, and proto3 without presence.
-    @Test func acceptsRequestsOfTheOriginalsClient() throws {
-        var request = ApplicationCreateRequest()
-        request.name = "example"
-        request.labels = ["env=prod"]
-        var service = RuntimeService()
-        service.name = "redis"
-        service.image = "docker.io/library/redis:alpine"
-        service.runtime = "io.containerd.runtime.v1.linux"
-        service.process.args = ["redis-server"]
-        var endpoint = RuntimeEndpoint()
-        endpoint.service = "redis"
-        endpoint.port = 6379
-        service.endpoints = [endpoint]
-        service.placementPreference.replicas = 2
-        request.services = [service]
-        let app = try App(request: request)
-        #expect(
-            app
-                == App(
-                    name: "example",
-                    labels: ["env": "prod"],
-                    services: [
-                        Service(
-                            name: "redis",
-                            image: "docker.io/library/redis:alpine",
-                            runtime: "io.containerd.runtime.v1.linux",
-                            process: Service.Process(args: ["redis-server"]),
-                            endpoints: [Endpoint(service: "redis", protocol: .tcp, port: 6379)],
-                            replicas: 2
-                        )
-                    ]
-                )
-        )
-        request.services[0].clearProcess()
-        try expectEqual(App(request: request).services[0].process, Service.Process())
     }
 
     @Test func reschedulingSettingsRoundTrip() throws {
@@ -162,57 +88,13 @@ import Testing
         try expectEqual(AppFile.parse(AppFile.node(of: app).text(indented: true)), app)
     }
 
-    @Test func typeURLIsBare() throws {
-        let app = try AppFile.parse(Self.file)
-        var endpoint = RuntimeEndpoint(app.services[0].endpoints[0])
-        #expect(endpoint.endpointConfig.typeURL == "io.stellarproject.radiant.api.v1.Server")
-        let server = try RadiantServer(serializedBytes: endpoint.endpointConfig.value)
-        #expect(server.tls && server.timeouts.seconds == 90 && server.proxyTryDuration.nanos == 250_000_000)
-        #expect(!RuntimeEndpoint(app.services[0].endpoints[2]).hasEndpointConfig)
-        // A type URL with a prefix is accepted, too.
-        endpoint.endpointConfig.typeURL = "type.googleapis.com/" + endpoint.endpointConfig.typeURL
-        var service = RuntimeService(inOriginalFormat: Self.original)
-        service.endpoints[0] = endpoint
-        try expectEqual(Service(service), Self.original)
-    }
-
-    @Test(arguments: [("transparent", true), ("websocket", true), ("fastcgi", false)])
-    func acceptsOnlyTransparentAndWebsocketPresets(preset: String, isAccepted: Bool) throws {
-        let plain = Self.original
-        var service = RuntimeService(inOriginalFormat: plain)
-        var server = try RadiantServer(serializedBytes: service.endpoints[0].endpointConfig.value)
-        server.preset = preset
-        service.endpoints[0].endpointConfig.value = try server.serializedBytes()
-        #expect((try? Service(service)) == (isAccepted ? plain : nil))
-    }
-
-    @Test func originalFormatRequestsUseAppFileValidation() throws {
-        var request = ApplicationCreateRequest(inOriginalFormat: try AppFile.parse(Self.file))
-        request.name = "Shop"
-        request.services[0].endpoints[0].port = 70_000
-        request.services[0].endpoints[0].endpointConfig.value = Data([0xFF])
-        request.services[0].endpoints[2].endpointConfig.typeURL = "x.y.Z"
-        request.services[0].endpoints[3].protocol = .UNRECOGNIZED(9)
-        request.services[0].endpoints[1].clearEndpointConfig()
-        request.services[1].process.uid = .max
-        request.services[2].replicas = .max
-        request.services.append(RuntimeService())
-        do {
-            _ = try App(request: request)
-            Issue.record("the request was accepted")
-        } catch {
-            #expect(
-                error.errors.map(\.path) == [
-                    "name", "services[0].endpoints[0].port", "services[0].endpoints[3].protocol",
-                    "services[1].process.uid", "services[2].replicas",
-                    "services[5].image", "services[5].name",
-                    "services[0].endpoints[0].endpoint_config", "services[0].endpoints[2].endpoint_config",
-                ]
-            )
-            #expect(error.errors[1].message.contains("70000"))
-        }
-        #expect(throws: AppFileErrors.self) { try App(request: ApplicationCreateRequest()) }
-        #expect(throws: AppFileErrors.self) { try Service(RuntimeService()) }
+    @Test func endpointsHaveTheirSchemeAndPath() throws {
+        let endpoints = RuntimeService(try AppFile.parse(Self.file).services[0]).endpoints
+        #expect(
+            endpoints.map { $0.url(at: nil) } == [
+                "https://shop.example.com/", "http://shop.example.com/api/", nil, nil,
+            ]
+        )
     }
 
     @Test func specsUseAppFileValidation() throws {
@@ -230,6 +112,7 @@ import Testing
                 "services[1].health_check.type", "services[2].health_check.interval",
             ]
         )
+        #expect(throws: AppFileErrors.self) { try App(request: ApplicationCreateRequest()) }
     }
 
     @Test func nodes() {
@@ -241,43 +124,22 @@ import Testing
         let options = Record.SRVOptions(service: "web", protocol: "http", port: 8080)
         let srv = Record(type: .srv, name: "a.b.0.stellar", value: "a.b.0.stellar", options: options)
         let message = NameserverRecord(srv)
-        #expect(message.options.typeURL == "stellar.io/services/nameserver/types.SRVOptions")
-        let json = String(decoding: message.options.value, as: UTF8.self)
-        #expect(json == #"{"Service":"web","Protocol":"http","Priority":0,"Weight":0,"Port":8080}"#)
         try expectEqual(Record(message), srv)
         for kind in Record.Kind.allCases {
             let record = Record(type: kind, name: "x", value: "y")
-            #expect(!NameserverRecord(record).hasOptions)
+            #expect(!NameserverRecord(record).hasSrv)
             try expectEqual(Record(NameserverRecord(record)), record)
             try expectEqual(Record.Kind(NameserverRecordType(kind)), kind)
         }
     }
 
-    @Test(arguments: [
-        "", "[]", "{", #"{"Port":70000}"#, #"{"Port":"1"}"#, #"{"Service":1}"#, #"{"Port":-1}"#, #"{"Port":1.0}"#,
-    ])
-    func badOptions(json: String) {
-        var message = NameserverRecord()
-        message.type = .srv
-        message.options.typeURL = Record.SRVOptions.typeURL
-        message.options.value = Data(json.utf8)
-        #expect(throws: RecordError.self) { try Record(message) }
-        message.type = .a
-        #expect((try? Record(message))?.options == nil)
-    }
-
-    @Test func goodOptions() throws {
-        try expectEqual(Record.SRVOptions(goJSON: Array("{}".utf8)), .init(service: "", protocol: "", port: 0))
-        let loose = #"{"port":1,"PORT":2,"service":null,"Other":[1]}"#
-        try expectEqual(Record.SRVOptions(goJSON: Array(loose.utf8)).port, 2)
+    @Test func aRecordNeedsAKnownType() throws {
         var message = NameserverRecord()
         #expect(throws: RecordError.self) { try Record(message) }
         message.type = .UNRECOGNIZED(9)
         #expect(throws: RecordError.self) { try Record(message) }
         message.type = .srv
         try expectEqual(Record(message), Record(type: .srv, name: "", value: ""))
-        message.options.typeURL = "x"
-        #expect(throws: RecordError.self) { try Record(message) }
     }
 
     /// Injects control characters into each string of an app file. Only values passed to runc as JSON, label values,
@@ -295,15 +157,5 @@ import Testing
         ]
         let others: Set<Substring> = ["env=prod", "tier=front", "a", "ok", "header -Server", "redir /a /b"]
         #expect(Set(taken.map { parts[$0] }).subtracting(ofProcess.union(others)) == [])
-    }
-}
-
-extension ApplicationCreateRequest {
-    /// Creates a request as the original Stellar's client does. Settings that it does not support are dropped.
-    init(inOriginalFormat app: App) {
-        self.init()
-        name = app.name
-        labels = app.labels.list
-        services = app.services.map { RuntimeService(inOriginalFormat: $0) }
     }
 }

@@ -21,24 +21,6 @@ import Testing
         #expect(errors(request) == #"name: must be "shop", the name in the spec"#)
     }
 
-    @Test func theTwoFormatsCannotBeMixed() {
-        let service = Service(name: "web", image: "a")
-        var request = ApplicationCreateRequest(App(name: "shop", services: [service]))
-        request.services = [RuntimeService(service)]
-        #expect(errors(request).hasPrefix("spec: cannot be combined"))
-        request.spec = ""
-        #expect(errors(request).hasPrefix("services[0].spec: "))
-    }
-
-    /// Field 126 was `isolated`.
-    @Test func unknownFieldsOfAServiceAreRefused() throws {
-        var request = ApplicationCreateRequest(
-            inOriginalFormat: App(name: "shop", services: [Service(name: "web", image: "a")])
-        )
-        try request.services[0].merge(serializedBytes: [0xF0, 0x07, 0x01] as [UInt8])
-        #expect(errors(request).hasPrefix("services[0]: has unknown fields"))
-    }
-
     @Test func rejectsOversizedSpec() {
         let spaces = String(repeating: " ", count: ApplicationCreateRequest.maximumSpecSize)
         #expect(errors(request(services: spaces)).hasSuffix("the limit is 2097152"))

@@ -17,8 +17,6 @@ struct ArgumentErrorTests {
         Case(arguments: ["apps", "inspect"], message: "you must specify an application name"),
         Case(arguments: ["apps", "restart"], message: "you must specify an application name"),
         Case(arguments: ["apps", "delete", ""], message: "you must specify an application name"),
-        Case(arguments: ["node", "containers", "delete"], message: "you must specify an id"),
-        Case(arguments: ["node", "containers", "restart"], message: "you must specify an id"),
         Case(arguments: ["nameserver", "create"], message: "you must enter a name and value"),
         Case(arguments: ["nameserver", "create", "db.stellar"], message: "you must enter a name and value"),
         Case(arguments: ["nameserver", "delete"], message: "you must enter a name"),
@@ -37,6 +35,8 @@ struct ArgumentErrorTests {
             arguments: ["apps", "list", "--bogus"],
             message: "Unknown option '--bogus' (see: sctl applications list --help)"
         ),
+        Case(arguments: ["--bogus", "a", "ls"], message: "Unknown option '--bogus' (see: sctl --help)"),
+        Case(arguments: ["deploy", "--wait=false"], message: "--wait takes no value"),
         Case(arguments: ["apps", "list", "extra"], message: "Unexpected argument 'extra'"),
         Case(arguments: ["-o", "xml", "apps", "list"], message: "The value 'xml' is invalid"),
         Case(arguments: ["apps", "list", "--addr"], message: "Missing value for '--addr <address>'"),
@@ -44,7 +44,6 @@ struct ArgumentErrorTests {
             arguments: ["--addr", "", "apps", "list"],
             message: "--addr: invalid address \"\": use HOST:PORT, unix:///PATH or ssh://USER@HOST"
         ),
-        Case(arguments: ["--key", "k", "apps", "list"], message: "--key requires --cert"),
         Case(arguments: ["cp", "/nowhere/a", "shop:/"], message: "/nowhere/a: No such file", status: .notFound),
         Case(
             arguments: ["exec", "--bogus", "shop", "ls"],

@@ -16,24 +16,25 @@ struct ComposeCommandLineTests {
     func aRefusalKeepsTheProjectOptions(line: String) async {
         let transcript = Transcript()
         _ = await SctlMain.run(arguments: line.split(separator: " ").map(String.init), console: transcript.console)
-        #expect(transcript.error.contains("run: sctl -p 'qa' up -d"), "\(transcript.error)")
+        #expect(transcript.error.contains("run: sctl -p qa up -d"), "\(transcript.error)")
     }
 
     @Test(arguments: [
-        ("--context qa up", "--context 'qa' "), ("pull web --context=qa -p shop", "--context 'qa' -p 'shop' "),
-        ("logs -f web -p qa", "-p 'qa' "), ("exec -u root -p qa db psql -p 5432", "-p 'qa' "),
+        ("--context qa up", "--context qa "), ("pull web --context=qa -p shop", "--context qa -p shop "),
+        ("logs -f web -p qa", "-p qa "), ("exec -u root -p qa db psql -p 5432", "-p qa "),
         ("run -p 8080 web tool --context x", ""), ("up -- -p x", ""),
     ])
     func adviceToDeployKeepsTheOptionsThatTheCommandParses(line: String, kept: String) {
         var words = line.split(separator: " ").map(String.init)
-        #expect(LeadingOptions.extract(from: &words).repeated(in: "sctl up -d") == "sctl \(kept)up -d")
+        let leading = LeadingOptions.extract(from: &words)
+        #expect((leading.cluster + leading.project).map { "\($0) " }.joined() == kept)
         #expect(words.joined(separator: " ") == line)
     }
 
     @Test(arguments: [
-        ("--env-file qa.env rm -f web", ["sctl rm does not support -f", "sctl --env-file 'qa.env' rm --yes"]),
-        ("--context b -p qa kill web", ["sctl --context 'b' -p 'qa' stop web", "sctl --context 'b' -p 'qa' exec web"]),
-        ("-p qa up -V", ["sctl up does not support -V", "run sctl -p 'qa' rm,"]),
+        ("--env-file qa.env rm -f web", ["sctl rm does not support -f", "sctl --env-file qa.env rm --yes"]),
+        ("--context b -p qa kill web", ["sctl --context b -p qa stop web", "sctl --context b -p qa exec web"]),
+        ("-p qa up -V", ["sctl up does not support -V", "run sctl -p qa rm,"]),
     ])
     func adviceForAComposeCommandStaysInTheProject(line: String, expected: [String]) async {
         let transcript = Transcript()
@@ -41,33 +42,12 @@ struct ComposeCommandLineTests {
         for text in expected { #expect(transcript.error.contains(text), "\(transcript.error)") }
     }
 
-    @Test func adviceStaysInTheCluster() {
-        let options = LeadingOptions(name: "qa", context: "b")
-        #expect(options.repeated(in: "run: sctl rm shop") == "run: sctl --context 'b' rm shop")
-        for text in ["only sctl can read it", "sctl context list", "(see: sctl volumes move --help)"] {
-            #expect(options.repeated(in: text) == text)
-        }
-    }
-
-    @Test func adviceToDeployKeepsTheProjectOptions() {
-        var words = ["--env-file", "my staging.env", "-p", "shop-staging", "run", "web"]
-        let advice = "To deploy the changes first: sctl up -d web"
-        #expect(
-            LeadingOptions.extract(from: &words).repeated(in: advice)
-                == "To deploy the changes first: sctl -p 'shop-staging' --env-file 'my staging.env' up -d web"
-        )
-        #expect(
-            LeadingOptions(name: "qa").repeated(in: "sctl upgrade, sctl deploy --help or sctl deploy")
-                == "sctl upgrade, sctl deploy --help or sctl -p 'qa' deploy"
-        )
-        #expect(LeadingOptions().repeated(in: advice) == advice)
-    }
-
     @Test(arguments: [
         ("compose -p up up --wait web", "-p up deploy --start --follow --detach web"),
         ("--progress quiet down --remove-orphans", "stop --down --progress none"), ("--dry-run rm", "rm --dry-run"),
         ("deploy --pull=missing web", "deploy web"), ("ps -aq", "ps -q"), ("ps -a web", "ps web"),
         ("stats --format json", "stats --output json"), ("volumes web", "volumes list web"),
+        ("deploy --wait db", "deploy --detach db"), ("start --wait web", "start web"),
         ("images", "ps --output wide"), ("images web", "ps --output wide web"),
     ])
     func rewrites(line: String, expected: String) throws {
@@ -75,7 +55,7 @@ struct ComposeCommandLineTests {
     }
 
     @Test(arguments: [
-        "deploy --wait converged", "ps -a node-1", "-a up ls", "cp -a node-1 x web:/", "convert -o yaml",
+        "ps -a node-1", "-a up ls", "cp -a node-1 x web:/", "convert -o yaml",
         "ls -q -o json",
         "exec -u root web ls -d --dry-run", "run web -v", "images prune --dry-run", "volumes --help", "volumes mvoe",
     ])

@@ -11,7 +11,8 @@ struct HelpTests {
         arguments: [
             (["apps"], "USAGE: sctl applications"), (["apps", "help"], "USAGE: sctl applications"),
             (["apps", "h"], "USAGE: sctl applications"), (["h", "apps"], "USAGE: sctl applications"),
-            (["node", "containers"], "USAGE: sctl node containers"), ([], "USAGE: sctl [global options] <command>"),
+            (["cluster", "quarantine"], "USAGE: sctl cluster quarantine"),
+            ([], "USAGE: sctl [global options] <command>"),
             (["help"], "USAGE: sctl [global options] <command>"),
             (["exec", "--help"], "USAGE: sctl [global options] exec"),
             (["apps", "delete", "-h"], "USAGE: sctl [global options] applications delete"),

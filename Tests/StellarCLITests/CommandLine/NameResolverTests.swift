@@ -56,6 +56,18 @@ struct NameResolverTests {
         await #expect(throws: Failure.self) { try await resolver.target("shop.web", for: .destroy) }
     }
 
+    @Test func aBrokenProjectIsAnErrorIfTheVariableNamesItsEnvFiles() async throws {
+        try await TemporaryDirectory.with { directory in
+            let file = "\(directory)/compose.yaml"
+            try TemporaryDirectory.write("name: ${NAME:?}".utf8, to: file)
+            try TemporaryDirectory.write("A=1".utf8, to: "\(directory)/qa.env")
+            var options = ComposeProject.Options(environment: ["COMPOSE_FILE": file])
+            try expectValue(ProjectOption.load(named: nil, options: options).project.problem) { $0 != nil }
+            options.environment?["COMPOSE_ENV_FILES"] = "\(directory)/qa.env"
+            #expect(throws: Failure.self) { try ProjectOption.load(named: nil, options: options) }
+        }
+    }
+
     @Test(arguments: ["services: [", "name: ${NAME:?}"])
     func aBrokenFileHidesOnlyTheProjectsName(file: String) async throws {
         let broken = try await resolver(file: file)
@@ -68,10 +80,10 @@ struct NameResolverTests {
     @Test func optionsAfterTheCommandAreLeftToIt() {
         var arguments = ["-p", "x", "-a", "host", "--file=a", "-f", "b", "logs", "-f", "web"]
         let options = LeadingOptions.extract(from: &arguments)
-        #expect(options == LeadingOptions(name: "x", files: ["a", "b"]))
+        #expect(options == LeadingOptions(name: "x", files: ["a", "b"], cluster: ["-a", "host"]))
         #expect(arguments == ["-a", "host", "logs", "-f", "web"])
         arguments = ["deploy", "--pull", "-f", "a", "web"]
-        #expect(LeadingOptions.extract(from: &arguments) == LeadingOptions(trailing: "-f 'a' "))
+        #expect(LeadingOptions.extract(from: &arguments) == LeadingOptions(trailing: ["-f", "a"]))
         #expect(arguments == ["deploy", "--pull", "-f", "a", "web"])
     }
 }

@@ -52,7 +52,8 @@ struct CompletionTests {
             let call = "source $argv[1]; complete -C $argv[2] | string split -f1 \\t"
             let result = try await ChildProcess.run(
                 "fish",
-                ["--no-config", "-c", call, "\(directory)/sctl.fish", line]
+                ["--no-config", "-c", call, "\(directory)/sctl.fish", line],
+                environment: ["XDG_CONFIG_HOME": directory, "XDG_DATA_HOME": directory, "XDG_CACHE_HOME": directory]
             )
             check(result, offered, absent)
         }

@@ -57,7 +57,7 @@ struct ContextTests {
                 mount -t tmpfs none /run; ip link set lo up
                 busybox httpd -f -vv -p 127.0.0.1:9000 2> ~/log & trap "kill $!" EXIT
                 until grep -q :2328 /proc/net/tcp; do sleep 0.05; done
-                $0 apps list; echo $?; $0 --skip-verify apps list; cat ~/log' $0
+                $0 apps list; echo $?; cat ~/log' $0
             """#
         )
         #expect(result.output == "5\n" && result.errors.contains("stellar.sock"), "\(result)")
@@ -66,7 +66,7 @@ struct ContextTests {
     @Test func currentContextPersistsUntilSwitched() async throws {
         let result = try await shell(
             """
-            $0 context add here $1 && $0 context add far far.invalid:9000 && $0 context use here && $0 apps list
+            $0 context add here $1 && $0 context add far unix:///far.invalid && $0 context use here && $0 apps list
             $0 context list; $0 --context far apps list; $0 context use nothing; $0 context remove here && $0 context list
             """
         )
@@ -75,20 +75,30 @@ struct ContextTests {
             result.errors.contains("far.invalid") && result.errors.contains("there is no context nothing"),
             "\(result)"
         )
-        #expect(result.output.hasSuffix("far              far.invalid:9000\n"), "\(result)")
+        #expect(result.output.hasSuffix("far              unix:///far.invalid\n"), "\(result)")
+    }
+
+    @Test func contextCannotNameWhicheverClusterRespondsAtAnAddress() async throws {
+        let result = try await shell("$0 context add staging 127.0.0.1:9000; $0 context list")
+        #expect(result.errors.contains("without a login") && !result.output.contains("staging"), "\(result)")
     }
 
     @Test func eachContextKeepsItsAddress() async throws {
         let result = try await shell(
             #"""
-            $0 context add default old.invalid:1
+            $0 context add default unix:///old.invalid
             $0 --context default apps list; $0 context use default
-            $0 context add a.new new.invalid:1; $0 context add a other.invalid:1; $0 context list
+            $0 context add a.new unix:///new.invalid; $0 context add a unix:///other.invalid; $0 context list
             """#
         )
         #expect(result.errors.contains("old.invalid"), "\(result)")
         let rows = result.output.split(separator: "\n").suffix(3).map { $0.split(separator: " ") }
-        #expect(rows == [["a", "*", "other.invalid:1"], ["a.new", "new.invalid:1"], ["default", "old.invalid:1"]])
+        #expect(
+            rows == [
+                ["a", "*", "unix:///other.invalid"], ["a.new", "unix:///new.invalid"],
+                ["default", "unix:///old.invalid"],
+            ]
+        )
     }
 
     @Test(.requires(.root, .sshd)) func connectsToDaemonOverSSH() async throws {

@@ -178,10 +178,10 @@ struct CreateTests {
     func pull() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Node.pullImage, RuntimePullImageRequest.self) { writer in
+                daemon.streaming(StellarMethods.Images.pull, ImagesPullRequest.self) { writer in
                     for status in ["downloading", "downloading", "done"] {
                         try await writer.send(
-                            RuntimePullProgress.with {
+                            ImagesPullProgress.with {
                                 $0.ref = "sha256:ab"; $0.status = status; $0.total = 5
                             }
                         )
@@ -193,7 +193,7 @@ struct CreateTests {
             await expectEqual(transcript.sctl("-a", address, "images", "pull", "r/x:1", "--snapshotter", "native"), .ok)
             #expect(transcript.out == "r/x:1 pulled\n")
             #expect(transcript.error == "sha256:ab: downloading (5 B)\nsha256:ab: done (5 B)\n")
-            #expect(daemon.requests == [#"PullImage: image: "r/x:1" snapshotter: "native""#])
+            #expect(daemon.requests == [#"Pull: image: "r/x:1" snapshotter: "native""#])
         }
     }
 }

@@ -11,69 +11,6 @@ import Testing
 @testable import StellarCLI
 
 struct DeployBuildTests {
-    /// Such a node would move the tag after an early upload, and restart replicas after a rewritten manifest.
-    @Test(arguments: [RPCCode.unimplemented, .permissionDenied])
-    func aNodeThatListsNoVersionsGetsTheBuildersManifestOnce(refusal: RPCCode) async throws {
-        let project = #"""
-            cd "$0"; mkdir a b
-            echo '{name: shop, services: {a: {build: a}, b: {build: b}}}' > compose.yaml
-            echo '{"manifests": [{"mediaType": "manifest", "digest": "sha256:saved", "size": 1}]}' > index.json
-            printf '#!/bin/sh\n[ $1 != save ] || tar -cC %s index.json' "$0" > docker; chmod +x docker
-            """#
-        try await ScriptedDaemon.with { daemon in
-            [
-                daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
-                    throw RPCError(.notFound, "no such app")
-                },
-                daemon.accepts(StellarMethods.Application.plan, ApplicationPlanRequest.self),
-                daemon.accepts(StellarMethods.Images.platforms, Google_Protobuf_Empty.self),
-                daemon.unary(StellarMethods.Images.versions) { (_: ImagesPushStart) -> ImagesVersionsResponse in
-                    throw RPCError(refusal, "unknown method")
-                },
-                (
-                    StellarMethods.Images.push,
-                    .bidirectional("Push") {
-                        (
-                            requests: RPCRequests<ImagesPushRequest>,
-                            out: RPCResponseWriter<ImagesPushResponse>,
-                            _
-                        )
-                        in
-                        for try await request in requests {
-                            daemon.note(StellarMethods.Images.push, request)
-                            return try await out.send(.with { $0.result.image.name = request.start.name })
-                        }
-                    }
-                ),
-            ]
-        } _: { address, daemon in
-            try await TemporaryDirectory.with { directory in
-                try await ChildProcess.check("sh", ["-ec", project, directory])
-                try await ClusterClient.withClient(to: .address(address)) { client in
-                    var options = DeployOptions()
-                    options.builds = .using { _, _ in [] }
-                    let builds = try await client.prepare(ComposeProject(directory: directory), options: options).builds
-                    let pusher = ImagePusher(
-                        client: client,
-                        app: "shop",
-                        console: Transcript().console,
-                        progress: .none
-                    )
-                    let tool = ImageTool(program: Program("\(directory)/docker"))
-                    _ = try await pusher.buildAndPush(
-                        builds.map { [$0] },
-                        as: ["a", "b"],
-                        with: tool,
-                        platform: "linux/amd64"
-                    )
-                }
-            }
-            let pushes = daemon.requests.filter { $0.hasPrefix("Push") }
-            #expect(pushes.count == 2)
-            #expect(pushes.allSatisfy { $0.contains("sha256:saved") && !$0.contains("upload_only") })
-        }
-    }
-
     @Test func onlyNamedServicesAndTheirBasesAndDependenciesAreBuilt() async throws {
         let file = """
             name: shop

@@ -18,8 +18,8 @@ struct DeployFollowerTests {
         /// The IDs in the history, oldest first.
         var history = ["old", "ours"]
         var current: UInt32 = 2
-        var failure = ""
-        var pause: String?
+        var failure: ApplicationResult.Outcome?
+        var isWaiting = false
         var replica = "running"
         var node = "alive"
 
@@ -28,7 +28,7 @@ struct DeployFollowerTests {
                 var version = ApplicationVersion()
                 version.number = UInt32(index + 1)
                 version.id = id
-                if id == "ours" { version.failure = failure }
+                if id == "ours", failure != nil { version.failure = "web exited" }
                 return version
             }
         }
@@ -41,17 +41,22 @@ struct DeployFollowerTests {
             var app = ApplicationApp()
             app.version = current
             app.services = [service]
-            app.rollbackReason = failure
-            if let pause { app.rollout = .with { ($0.state, $0.reason) = ("paused", pause) } }
+            app.updating = isWaiting
+            app.waitingForNode = isWaiting
+            if let failure {
+                app.failure.outcome = failure
+                app.failure.reason = "web exited"
+            }
             return app
         }
     }
 
     @Test(arguments: [
         Ending(outcome: "version 2"),
-        Ending(outcome: "rolled_back", current: 1, failure: "web exited"),
-        Ending(outcome: "paused", pause: "web exited", node: "dead"),
-        Ending(outcome: "waiting_for_node", pause: "shop.web has no replica on a reachable node", node: "dead"),
+        Ending(outcome: "rolled_back", current: 1, failure: .rolledBack),
+        Ending(outcome: "stopped", failure: .stopped, node: "dead"),
+        Ending(outcome: "waiting_for_node", isWaiting: true, node: "dead"),
+        Ending(outcome: "lost", current: 1, failure: .rolledBack, isWaiting: true, node: "dead"),
         Ending(outcome: "superseded", history: ["old", "ours", "theirs"], current: 3),
         Ending(outcome: "lost", history: ["old"], current: 1),
         Ending(outcome: "lost", history: ["old", "theirs"]),
@@ -73,7 +78,7 @@ struct DeployFollowerTests {
                 daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) in
                     var response = ApplicationGetResponse()
                     response.application =
-                        daemon.calls(of: "Get") < 3 ? .with { $0.rollout.state = "running" } : ending.app
+                        daemon.calls(of: "Get") < 3 ? .with { $0.updating = true } : ending.app
                     return response
                 },
             ]

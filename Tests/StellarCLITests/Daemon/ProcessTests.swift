@@ -97,8 +97,9 @@ struct ProcessTests {
                 #expect(status == 128 + signal)
                 try expectValue(said()) {
                     $0.hasSuffix(
-                        "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
-                            + "to manage a rolling update: sctl apps rollout pause APP, or sctl rollback APP\n"
+                        "interrupted; the operation continues on the cluster "
+                            + "(see: sctl --addr \(address) why, sctl --addr \(address) events)\n"
+                            + "to cancel a deploy: sctl --addr \(address) rollback APP\n"
                     )
                 }
             }

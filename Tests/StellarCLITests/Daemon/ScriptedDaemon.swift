@@ -48,6 +48,13 @@ final class ScriptedDaemon: Sendable {
         }
     }
 
+    /// Answers as a cluster that has no key of the node that is removed.
+    var hasNoNodeKeys: (RPCMethod, RPCMethodHandler) {
+        unary(StellarMethods.Access.removeNode) { (request: AccessRemoveNodeRequest) -> Google_Protobuf_Empty in
+            throw RPCError(.notFound, "there is no node \(request.name)")
+        }
+    }
+
     /// A server streaming method that records its request.
     func streaming<Request: Message & Sendable, Response: Message & Sendable>(
         _ method: RPCMethod,

@@ -7,7 +7,7 @@ import SwiftProtobuf
 import Testing
 
 /// Runs `sctl deploy` against a web server with hostile build contexts, and a builder that lists the files that it gets.
-@Suite(.requires(.busybox), .timeLimit(.minutes(5)))
+@Suite(.requires(.busybox, .program("curl")), .timeLimit(.minutes(5)))
 struct UntrustedProjectTests {
     private static let setup = #"""
         cd; mkdir -p private project www tmp source/web; touch private/Dockerfile source/web/Dockerfile

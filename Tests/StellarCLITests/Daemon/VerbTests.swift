@@ -16,8 +16,6 @@ struct VerbTests {
         arguments: [
             (["apps", "delete", "example.redis"], #"DeleteStream: name: "example.redis""#, "example.redis deleted\n"),
             (["apps", "restart", "example"], #"RestartStream: name: "example""#, ""),
-            (["node", "containers", "delete", "a.b.0"], #"DeleteContainer: id: "a.b.0""#, "a.b.0 deleted\n"),
-            (["node", "containers", "restart", "a.b.0"], #"RestartContainer: id: "a.b.0""#, "a.b.0 restarted\n"),
             (["images", "delete", "r/x:1"], #"Delete: name: "r/x:1""#, "r/x:1 deleted\n"),
             (
                 ["nameserver", "delete", "db.stellar", "-t", "txt"], #"Delete: type: TXT name: "db.stellar""#,
@@ -35,8 +33,6 @@ struct VerbTests {
             [
                 daemon.accepts(StellarMethods.Application.deleteStream, ApplicationDeleteRequest.self),
                 daemon.accepts(StellarMethods.Application.restartStream, ApplicationRestartRequest.self),
-                daemon.accepts(StellarMethods.Node.deleteContainer, RuntimeDeleteContainerRequest.self),
-                daemon.accepts(StellarMethods.Node.restartContainer, RuntimeRestartContainerRequest.self),
                 daemon.accepts(StellarMethods.Images.delete, ImagesDeleteRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.create, NameserverCreateRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.delete, NameserverDeleteRequest.self),

@@ -79,8 +79,8 @@ struct JSONMessageTests {
     func values() {
         let record = NameserverRecord.with { record in
             (record.type, record.name, record.value, record.ttl) = (.srv, "_a._tcp.x", "y", 5)
-            record.options.typeURL = "stellar.io/services/nameserver/types.SRVOptions"
-            record.options.value = Data(#"{"Service":"a","Protocol":"tcp","Priority":1,"Weight":2,"Port":3}"#.utf8)
+            (record.srv.service, record.srv.protocol) = ("a", "tcp")
+            (record.srv.priority, record.srv.weight, record.srv.port) = (1, 2, 3)
         }
         let options = #""options":{"service":"a","protocol":"tcp","priority":1,"weight":2,"port":3}"#
         #expect(JSONNode(record.json).text(indented: false).filter { $0 != " " }.contains(options))

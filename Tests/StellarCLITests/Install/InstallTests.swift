@@ -83,35 +83,9 @@ struct InstallTests {
         try host("hostname=web-1\ncluster=old\ncluster=new").checkIsNode("web-1", of: authority)
     }
 
-    @Test(arguments: ["0.4.0", "0.5.0"], [false, true])
-    func upgradeAnnouncesChangedDefaults(version: String, yes: Bool) throws {
-        let transcript = Transcript()
-        let hosts = try [host("version=0.5.0"), host("version=\(version)")]
-        var isRefused = false
-        do { try UpgradeNotice.confirm(upgradeOf: hosts, yes: yes, console: transcript.console) } catch {
-            isRefused = true
-        }
-        #expect(transcript.error.contains("TrustedInterfaces") == (version == "0.4.0"))
-        #expect(isRefused == (version == "0.4.0" && !yes))
-    }
-
-    @Test func upgradeRefusesVXLAN() throws {
-        for overlay in [nil, "", "routes", "wireguard"] { try ClusterUpgrade.checkOverlay(overlay, of: "a") }
-        let failure = #expect(throws: Failure.self) { try ClusterUpgrade.checkOverlay("vxlan", of: "a") }
-        #expect(failure?.messages == ["cannot upgrade a: the VXLAN overlay is no longer supported"])
-        #expect(failure?.notes.last?.contains("sctl network encrypt") == true)
-    }
-
-    @Test(arguments: [("{}", 7947), (#"{"WireGuardPort": 7}"#, 7)])
-    func newClusterAvoidsTheUsualWireGuardPort(file: String, port: Int) throws {
-        var first = try #require(NodeConfiguration(file))
-        first.useNewClusterPorts()
-        #expect(first == NodeConfiguration(#"{"WireGuardPort": \#(port)}"#))
-    }
-
     @Test(arguments: [
-        ("{}", ["9000/tcp", "51820/udp"]),
-        (#"{"GRPCAddress": "10.0.0.1:7950", "WireGuardPort": 7947}"#, ["7950/tcp", "7947/udp"]),
+        ("{}", ["9000/tcp", "7947/udp"]),
+        (#"{"GRPCAddress": "10.0.0.1:7950", "WireGuardPort": 7948}"#, ["7950/tcp", "7948/udp"]),
     ])
     func newNodeKeepsTheClustersPorts(peer: String, ports: [String]) throws {
         var new = try #require(NodeConfiguration(""))

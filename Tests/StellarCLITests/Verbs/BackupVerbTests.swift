@@ -30,24 +30,4 @@ struct BackupVerbTests {
             }
         }
     }
-
-    /// Version 0.4.0 has only `Restore`, and would take a plan or an undo for a restore of the latest backup.
-    @Test(arguments: ["--dry-run", "--undo", "--discard-current"], [false, true])
-    func anOlderNodeRestoresNothing(flag: String, isSecured: Bool) async throws {
-        let denial =
-            "your role (admin) does not allow this; it requires the node role. Only nodes have that role. "
-            + "(API method: Backups/PlanRestore)"
-        try await ScriptedDaemon.with { daemon in
-            let restore = daemon.accepts(StellarMethods.Backups.restore, BackupRestoreRequest.self)
-            let plan = daemon.unary(StellarMethods.Backups.planRestore) { (_: BackupRestoreRequest) -> BackupEvent in
-                throw RPCError(.permissionDenied, denial)
-            }
-            return isSecured ? [restore, plan] : [restore]
-        } _: { address, daemon in
-            let transcript = Transcript()
-            await expectEqual(transcript.sctl("--addr", address, "backups", "restore", "shop", "--yes", flag), .failure)
-            #expect(transcript.error.contains("run sctl cluster upgrade"), "\(transcript.error)")
-            #expect(!daemon.requests.contains { $0.hasPrefix("Restore") })
-        }
-    }
 }

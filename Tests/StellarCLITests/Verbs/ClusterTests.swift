@@ -53,8 +53,6 @@ struct ClusterTests {
         let row = ClusterNodes.table([Self.absent(status)], now: 1000).split(separator: "\n")[1]
         let words = row.split(separator: " ").joined(separator: " ")
         #expect(words == "ctr-02 10.0.1.35:9000 \(status) 5 minutes ago")
-        let info = ClusterInfo.text([Self.absent(status)], now: 1000)
-        #expect(info.hasSuffix("    Status:\t\(status)\n    Seen:\t5 minutes ago\n\n"), "\(info)")
         #expect(Self.absent(status).jsonText().contains("1970-01-01T00:11:40Z"))
         #expect(!Self.absent(status).jsonText().contains("\"health\""))
     }
@@ -77,35 +75,6 @@ struct ClusterTests {
         #expect(ClusterNodes.table(nodes, now: 1000).contains(" alive, name also at 10.0.1.40:7946 "))
         let words = ClusterHealth.unwell(nodes)
         #expect(words.count == 1 && words[0].contains("10.0.1.40:7946") && words[0].contains("--node-name"), "\(words)")
-    }
-
-    @Test("info: sums, then a block per node with the original's tabs")
-    func info() {
-        #expect(
-            ClusterInfo.text(Self.nodes, now: 1000) == """
-                CPUs:\t\t8
-                Memory:\t\t2.1 GB
-                Nodes:\t\t2
-                  - ID:\t\tctr-00
-                    Addr:\t\t10.0.1.33:9000
-                    OS:\t\tLinux (4.13.0-46-generic)
-                    CPU:\t4
-                    Memory:\t1.0 GB
-                    Labels: \("")
-                      - disk=ssd
-                      - zone=b
-                    Status:\talive
-
-                  - ID:\t\tctr-01
-                    Addr:\t\t10.0.1.34:9000
-                    OS:\t\tLinux (4.13.0-46-generic)
-                    CPU:\t4
-                    Memory:\t1.0 GB
-                    Status:\talive
-
-
-                """
-        )
     }
 
     @Test("health: problems by node")
@@ -131,27 +100,6 @@ struct ClusterTests {
         nodes[0].health.cpus = .max
         nodes[0].health.memoryTotal = -5
         nodes[0].health.startedAt.seconds = .min
-        #expect(ClusterInfo.text(nodes, now: .max).contains("CPUs:\t\t\(Int64.max)"))
         #expect(!ClusterNodes.table(nodes, now: .max).isEmpty)
-    }
-
-    @Test("containers: node and state of each")
-    func containers() {
-        let container = ClusterContainer.with {
-            $0.container.id = "example.redis.0"
-            $0.container.image = "docker.io/library/redis:alpine"
-            $0.container.runtime = "io.containerd.runc.v2"
-            $0.container.task = .with {
-                $0.pid = 42; $0.status = "running"
-            }
-            $0.node.id = "ctr-00"
-        }
-        #expect(
-            ClusterContainers.table([container]) == """
-                ID                  IMAGE                            RUNTIME                 NODE                STATUS
-                example.redis.0     docker.io/library/redis:alpine   io.containerd.runc.v2   ctr-00              running (pid 42)
-
-                """
-        )
     }
 }

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCore
 import SwiftProtobuf
 import Testing
 
@@ -58,6 +59,17 @@ struct InspectionTests {
         #expect(app.statusSummary == "running")
         app.services[1].status.health = "unhealthy"
         #expect(app.statusSummary == "0 of 1 ready, 1 unhealthy")
+    }
+
+    @Test func aFailedJobIsNotCountedAsAReplica() throws {
+        let file =
+            #"{"name": "shop", "services": [{"name": "web", "image": "i"}, {"name": "sync", "image": "i", "job": {}}]}"#
+        var app = ApplicationApp()
+        app.definition = ApplicationCreateRequest(try AppFile.parse(file))
+        app.services = [Self.container("shop.sync.0") { $0.status.state = "failed" }]
+        #expect(app.statusSummary == "idle, 1 job failed")
+        app.services.append(Self.container("shop.web.0") { $0.status.state = "running" })
+        #expect(app.statusSummary == "running, 1 job failed")
     }
 
     @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])

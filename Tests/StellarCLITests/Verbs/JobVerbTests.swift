@@ -24,6 +24,25 @@ import Testing
         }
     }
 
+    @Test(arguments: ["jobs", "secrets", "volumes"], [false, true])
+    func aListingCoversTheProject(group: String, allApps: Bool) async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.accepts(StellarMethods.Jobs.list, JobsListRequest.self),
+                daemon.accepts(StellarMethods.Secrets.list, SecretsListRequest.self),
+                daemon.accepts(StellarMethods.Volumes.list, VolumeListRequest.self),
+            ]
+        } _: { address, daemon in
+            try await TemporaryDirectory.with { directory in
+                let file = "\(directory)/compose.yaml"
+                try TemporaryDirectory.write("{name: staging, services: {web: {image: i}}}".utf8, to: file)
+                let arguments = ["-a", address, "-f", file, group, "list"] + (allApps ? ["--all-apps"] : [])
+                await expectEqual(SctlMain.run(arguments: arguments, console: Transcript().console), .ok)
+                #expect(daemon.requests.last?.contains("staging") == !allApps, "\(daemon.requests)")
+            }
+        }
+    }
+
     @Test(arguments: [("succeeded", SctlExit.ok), ("failed", .notRunning)])
     func runShowsTheOutputAndReportsTheResult(state: String, status: SctlExit) async throws {
         try await ScriptedDaemon.with { daemon in

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
@@ -15,7 +16,7 @@ struct MembershipVerbTests {
     func forget() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.lists(nodes: [:]),
+                daemon.lists(nodes: [:]), daemon.hasNoNodeKeys,
                 daemon.unary(StellarMethods.Cluster.forget) {
                     (request: ClusterForgetRequest) -> ClusterForgetResponse in
                     switch request.node {
@@ -87,27 +88,14 @@ struct MembershipVerbTests {
         }
     }
 
-    @Test func rotationWithoutACAIsRefusedBeforeTheRemoval() async throws {
-        try await ScriptedDaemon.with { daemon in
-            [daemon.lists(nodes: ["a": "alive", "b": "dead"])]
-        } _: { address, _ in
-            let transcript = Transcript()
-            await expectEqual(transcript.sctl("-a", address, "node", "remove", "--gone", "--rotate", "b"), .conflict)
-            #expect(transcript.error.contains("without --rotate"))
-        }
-    }
-
     @Test func theLastRelayIsNeeded() {
         var nodes = ["home", "hub", "shop"].map { name in ClusterNode.with { $0.id = name } }
         nodes[1].publicAddresses = ["203.0.113.1"]
-        #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
-        nodes[2].connection = "via hub"
-        #expect(NodeRemove.stranded(without: nodes[1], among: nodes) == ["shop"])
-        nodes[2].connection = "relayed"
+        #expect(nodes.stranded(without: nodes[1]).isEmpty)
         nodes[2].relay = "hub"
-        #expect(NodeRemove.stranded(without: nodes[1], among: nodes) == ["shop"])
+        #expect(nodes.stranded(without: nodes[1]) == ["shop"])
         nodes[0].publicAddresses = ["203.0.113.2"]
-        #expect(NodeRemove.stranded(without: nodes[1], among: nodes).isEmpty)
+        #expect(nodes.stranded(without: nodes[1]).isEmpty)
     }
 
     @Test func hiddenNodesNeedAPublicNodeThatTheyKnow() {
@@ -116,10 +104,10 @@ struct MembershipVerbTests {
         }
         let spare = ClusterNode.with { ($0.id, $0.publicAddresses) = ("spare", ["203.0.113.2"]) }
         var home = ClusterNode.with { $0.id = "home" }
-        #expect(NodeRemove.stranded(without: hub, among: [home, hub]) == ["home"])
-        #expect(NodeRemove.stranded(without: hub, among: [home, hub, spare]).isEmpty)
+        #expect([home, hub].stranded(without: hub) == ["home"])
+        #expect([home, hub, spare].stranded(without: hub).isEmpty)
         home.status = "dead"
-        #expect(NodeRemove.stranded(without: hub, among: [home, hub, spare]) == ["home"])
+        #expect([home, hub, spare].stranded(without: hub) == ["home"])
     }
 
     /// Services pinned to the lost node are unpinned, and one failing app does not block the others.
@@ -135,7 +123,7 @@ struct MembershipVerbTests {
         let apps = [app("bad", on: "dead"), app("good", on: "dead"), app("other", on: "a")]
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.lists(nodes: [:]),
+                daemon.lists(nodes: [:]), daemon.hasNoNodeKeys,
                 daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) -> ClusterForgetResponse in
                     throw RPCError(.notFound, "there is no node dead")
                 },
@@ -172,14 +160,14 @@ struct MembershipVerbTests {
         }
     }
 
-    @Test("containers: unresponsive nodes cause a warning, not an error")
+    @Test("images: unresponsive nodes cause a warning, not an error")
     func missing() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.unary(StellarMethods.Cluster.containers) {
-                    (_: ClusterContainersRequest) -> ClusterContainersResponse in
+                daemon.unary(StellarMethods.Images.list) {
+                    (_: Google_Protobuf_Empty) -> ImagesListResponse in
                     .with {
-                        $0.containers = [.with { $0.container.id = "x.y.0" }]
+                        $0.images = [.with { $0.name = "registry.test/shop:1" }]
                         $0.missing = [
                             .with { ($0.id, $0.status, $0.reason) = ("ctr-02", "dead", "it does not respond to pings") }
                         ]
@@ -188,8 +176,8 @@ struct MembershipVerbTests {
             ]
         } _: { address, _ in
             let transcript = Transcript()
-            await expectEqual(transcript.sctl("-a", address, "cluster", "containers"), .ok)
-            #expect(transcript.out.contains("x.y.0") && !transcript.out.contains("ctr-02"))
+            await expectEqual(transcript.sctl("-a", address, "images", "list"), .ok)
+            #expect(transcript.out.contains("registry.test/shop") && !transcript.out.contains("ctr-02"))
             #expect(transcript.error == "no results from ctr-02 (dead): it does not respond to pings\n")
         }
     }

@@ -26,7 +26,6 @@ struct NetworkVerbTests {
             .with { ($0.node, $0.cidr, $0.state) = ("d", "172.16.12.0/22", "held") },
             .with { ($0.node, $0.cidr, $0.state, $0.holder) = ("e", "172.16.4.0/22", "disputed", "b") },
         ]
-        $0.added = [.with { ($0.cidr, $0.gateway) = ("192.168.9.0/24", "10.0.0.200") }]
         $0.waiting = "try again in a moment"
     }
 
@@ -56,7 +55,6 @@ struct NetworkVerbTests {
             "waiting try again in a moment", "172.16.4.0/22 b", "state held, claimed 1 minute ago",
             "host 10.0.0.2, overlay wireguard", "route via 172.16.4.1, installed",
             "route via 10.0.0.3, not installed: it is taken", "state disputed (held by b)",
-            "192.168.9.0/24 added", "route via 10.0.0.200, installed",
         ] {
             #expect(lines.contains(line), "\(line) in \(lines)")
         }

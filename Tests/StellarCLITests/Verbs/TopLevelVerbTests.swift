@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarTestKit
@@ -100,7 +101,7 @@ struct TopLevelVerbTests {
         }
     }
 
-    /// The scripted daemon ignores the condition, as version 0.4.0 does.
+    /// The scripted daemon ignores the condition, so only the client can refuse.
     @Test(arguments: [
         ("shop", "3", SctlExit.ok), ("shop", "2", .conflict), ("gone", "3", .conflict), ("new", "0", .ok),
     ])
@@ -142,21 +143,19 @@ struct TopLevelVerbTests {
         }
     }
 
-    @Test(arguments: [("next run at 03:00", "scheduled"), ("not run yet", "idle"), ("exited", "completed")])
-    func namesTheStateOfAJob(_ reason: String, _ expected: String) {
+    @Test(arguments: [("scheduled", "scheduled"), ("idle", "idle"), ("", "completed")])
+    func namesTheStateOfAJob(_ restingState: String, _ expected: String) {
         var job = RuntimeService()
         job.status.state = "stopped"
-        job.status.reason = reason
+        job.status.restingState = restingState
         #expect(ApplicationApp.with { $0.services = [job] }.statusSummary == expected)
     }
 
-    @Test(arguments: [("idle", ""), ("", "waiting for a proxy to serve at a public address")])
-    func aJobThatNeverRanIsIdle(restingState: String, reason: String) {
-        var status = RuntimeReplicaStatus()
-        status.state = "stopped"
-        status.restingState = restingState
-        status.reason = reason
-        #expect(status.displayState == "idle")
+    @Test(arguments: ["scheduled", "idle", nil])
+    func namesTheStateOfAJobInAProgressEvent(resting: String?) {
+        var row = ProgressRow(name: "shop.job.0")
+        row.apply(ProgressEvent(state: "stopped", restingState: resting), at: .zero)
+        #expect(row.displayState == resting ?? "completed")
     }
 
     @Test(arguments: [["-n2"], ["-n", "2"], ["--tail", "2"]])

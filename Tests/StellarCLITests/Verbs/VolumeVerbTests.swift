@@ -66,7 +66,7 @@ struct VolumeVerbTests {
         try await ScriptedDaemon.with { daemon in
             [
                 listing([row("shop.data", .unreachable)], problems: [Self.problem], on: daemon),
-                daemon.lists(nodes: [:]),
+                daemon.lists(nodes: [:]), daemon.hasNoNodeKeys,
                 daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) in ClusterForgetResponse() },
             ]
         } _: { address, daemon in
@@ -79,7 +79,9 @@ struct VolumeVerbTests {
             #expect(forget.error == Self.problem + "\n")
             #expect(
                 daemon.requests == [
-                    #"List: names: "shop" estimate: true"#, "Nodes", #"Forget: node: "a""#, #"List: node: "a""#,
+                    #"List: names: "shop" estimate: true"#, "Nodes", "Nodes", #"RemoveNode: name: "a""#,
+                    #"Forget: node: "a""#,
+                    #"List: node: "a""#,
                 ]
             )
         }
@@ -257,7 +259,7 @@ struct VolumeVerbTests {
             let transcript = Transcript(input: #"{"name": "shop", "services": [{"name": "db", "image": "db"}]}"#)
             _ = await transcript.sctl("-a", address, "apps", "create", "-f", "-", "--dry-run", "--allow-empty-volumes")
             _ = await transcript.sctl("-a", address, "apps", "rollback", "shop", "--allow-empty-volumes")
-            #expect(daemon.requests.count { $0.contains("allow_empty_volumes: true") } == 2, "\(daemon.requests)")
+            #expect(daemon.requests.count { $0.contains("allow_empty_volumes: true") } == 3, "\(daemon.requests)")
         }
     }
 }

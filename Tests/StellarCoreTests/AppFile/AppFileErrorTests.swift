@@ -191,6 +191,11 @@ import Testing
             (#""process":{"uid":-1}"#, "process.uid", ["-1", "0-4294967294"]),
             (#""process":{"gid":4294967295}"#, "process.gid", ["4294967295", "0-4294967294"]),
             (#""process":{"uid":"root"}"#, "process.uid", [#""root""#]),
+            (#""mounts":[{"type":"content","source":"/etc","destination":"/a"}]"#, "mounts[0].source", ["./site"]),
+            (
+                #""mounts":[{"type":"content","source":"./a","destination":"/a","options":["rw"]}]"#,
+                "mounts[0].options", ["read-only"]
+            ),
             (#""process":{"uid":0,"user":"www"}"#, "process.user", [#""user""#, #""uid""#]),
             (#""process":{"user":"a:b:c"}"#, "process.user", [#""a:b:c""#, "NAME:GROUP"]),
             (#""process":{"args":["a",1]}"#, "process.args[1]", ["1"]),

@@ -34,11 +34,22 @@ import Testing
         #expect(throws: AppFileErrors.self) { try parse(#""\#(field)": "host", "userns": "auto""#) }
     }
 
+    @Test(arguments: [
+        ("/etc/localtime", #""ro""#, 0), ("/usr/share/zoneinfo", #""ro""#, 0), ("/etc/localtime", #""rw""#, 1),
+        ("/etc/localtime", #""ro", "rrw""#, 1), ("/etc/localtime", #""rro""#, 1), ("/etc/shadow", #""ro""#, 1),
+    ])
+    func onlyTheTimeZoneCanBeMountedByAnyone(source: String, options: String, privileges: Int) throws {
+        let app = try parse(
+            #""mounts": [{"type": "bind", "source": "\#(source)", "destination": "/x", "options": ["rbind", \#(options)]}]"#
+        )
+        #expect(app.services[0].privileges(allowedMounts: []).count == privileges)
+    }
+
     @Test func sidecarRunsBesideItsOwner() throws {
         let app = try parse(#""network": "service:db""#, #""replicas": 1"#)
         try expectEqual(app.validated(), app)
         #expect(app.services[0].dependsOn == ["db": .started])
-        #expect(app.services.map(\.startsFirst) == [false, false])
+        #expect(app.services.map(\.canOverlap) == [false, false])
         #expect(app.servicesSharingNode(with: app.services[1]) == app.services)
     }
 
@@ -51,7 +62,7 @@ import Testing
     @Test func theHostNetworkNeedsAdminAndAllowsOneReplicaPerNode() throws {
         let app = try parse(#""network": "host", "replicas": 2"#)
         #expect(app.services[0].privileges(allowedMounts: []) == ["the host network"])
-        #expect(!app.services[0].startsFirst)
+        #expect(!app.services[0].canOverlap)
         var together = Assignment()
         for replica in 0..<2 { together[ContainerID(app: "a", service: "web", replica: replica)] = "n1" }
         let nodes = [Node(id: "n1"), Node(id: "n2")]

@@ -42,7 +42,7 @@ import Testing
         let plain = Service(name: "web", image: "nginx")
         var service = plain
         service.files = [ServiceFile(.text("password"), destination: "/etc/x")]
-        #expect(service.privileges(allowedMounts: []).isEmpty && !service.hasDataOnNodes && service.startsFirst)
+        #expect(service.privileges(allowedMounts: []).isEmpty && !service.hasDataOnNodes && service.canOverlap)
         #expect(service.redacted == plain)
         #expect(service.fieldChanges(since: plain) == [FieldChange(field: "files[/etc/x]", new: FieldChange.mask)])
         service.files[0].destination = "/dev/null"

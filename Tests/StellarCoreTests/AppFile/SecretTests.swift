@@ -27,6 +27,11 @@ import Testing
         try expectEqual(AppFile.parse(AppFile.encode(app)), app)
     }
 
+    @Test(arguments: ["0444", "0400"]) func anExplicitOwnerIsKept(mode: String) throws {
+        let app = try parse(#""secrets": [{"name": "x", "mode": "\#(mode)", "uid": 0}]"#, secrets: "{}")
+        #expect(app.services[0].secrets.map(\.uid) == [0])
+    }
+
     @Test(arguments: [
         (#""secrets": ["../x"]"#, "{}", "invalid secret name"),
         (#""secrets": [".."]"#, "{}", "invalid secret name"),

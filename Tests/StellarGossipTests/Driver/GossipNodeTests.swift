@@ -173,7 +173,8 @@ struct GossipNodeTests {
         }
     }
 
-    @Test func declaredPeerMayStartLater() async throws {
+    /// Only the runner's network namespace keeps the DNS query on the machine.
+    @Test(.requires(.root)) func declaredPeerMayStartLater() async throws {
         let port = try LoopbackPort.free()
         var early = NodeBench.configuration("early", peers: ["localhost:\(port)", "no.such.host.invalid"])
         early.rejoin.longestDelay = .seconds(2)

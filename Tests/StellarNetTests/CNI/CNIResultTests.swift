@@ -53,14 +53,13 @@ struct CNIResultTests {
         let network = ContainerNetworkConfiguration(
             nodeID: "n1<&>\"",
             subnet: nil,
-            peerAddress: "10.0.0.1:9000",
             socket: "/run/stellar/stellar.sock"
         )
         let configuration = CNIConfiguration.bridge(.init(name: "stellar0", ipam: .init(network)))
         let text = String(decoding: try configuration.encoded(version: .v0_3_1), as: UTF8.self)
         #expect(
             text == #"{"bridge":"stellar0","cniVersion":"0.3.1","hairpinMode":true,"ipMasq":false,"ipam":"#
-                + #"{"node_name":"n1<&>\"","peer_addr":"10.0.0.1:9000","socket":"/run/stellar/stellar.sock","type":"stellar-cni-ipam"},"#
+                + #"{"node_name":"n1<&>\"","socket":"/run/stellar/stellar.sock","type":"stellar-cni-ipam"},"#
                 + #""isGateway":true,"name":"stellar","type":"bridge"}"#
         )
         let previous = Array(#"{"cniVersion":"1.0.0"}"#.utf8)

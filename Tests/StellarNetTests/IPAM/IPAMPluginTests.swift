@@ -8,7 +8,7 @@ private let environment = [
     "CNI_COMMAND": "ADD", "CNI_CONTAINERID": "c", "CNI_IFNAME": "eth0", "CNI_PATH": "/x", "CNI_NETNS": "/n",
 ]
 private let netconf =
-    #"{"cniVersion":"0.3.1","name":"stellar","ipam":{"type":"x","node_name":"n1","peer_addr":"h:9000"}}"#
+    #"{"cniVersion":"0.3.1","name":"stellar","ipam":{"type":"x","node_name":"n1","socket":"/s"}}"#
 
 private func parse(_ text: String = netconf, _ changes: [String: String?] = [:]) throws -> IPAMPluginRequest {
     var variables = environment
@@ -29,8 +29,7 @@ struct IPAMPluginTests {
         }
         #expect(target.containerID == "c")
         #expect(target.nodeID == "n1")
-        #expect(target.peerAddress == "h:9000")
-        #expect(target.socket == nil)
+        #expect(target.socket == "/s")
         #expect(target.version == .v0_3_1)
         try expectEqual(parse("", ["CNI_COMMAND": nil]), .describe)
         try expectEqual(parse("", ["CNI_COMMAND": "VERSION", "CNI_PATH": nil]), .version)
@@ -53,10 +52,10 @@ struct IPAMPluginTests {
 
     @Test(arguments: [
         (#"{"cniVersion":"0.3.1","name":"s"}"#, 100, "IPAM config missing 'ipam' key"),
-        (#"{"name":"s","ipam":{}}"#, 100, "IPAM config must have node_name and peer_addr"),
-        (#"{"name":"s","ipam":{"node_name":"n"}}"#, 100, "IPAM config must have node_name and peer_addr"),
-        (#"{"name":"s","ipam":{"peer_addr":"n"}}"#, 100, "IPAM config must have node_name and peer_addr"),
-        (#"{"name":"","ipam":{"node_name":"n","peer_addr":"p"}}"#, 100, "missing network name"),
+        (#"{"name":"s","ipam":{}}"#, 100, "IPAM config must have node_name and socket"),
+        (#"{"name":"s","ipam":{"node_name":"n"}}"#, 100, "IPAM config must have node_name and socket"),
+        (#"{"name":"s","ipam":{"socket":"n"}}"#, 100, "IPAM config must have node_name and socket"),
+        (#"{"name":"","ipam":{"node_name":"n","socket":"p"}}"#, 100, "missing network name"),
         (#"{"cniVersion":"2.0.0","name":"s"}"#, 1, "incompatible CNI versions"),
     ])
     func invalidConfigurationsAreReported(text: String, code: Int, message: String) {

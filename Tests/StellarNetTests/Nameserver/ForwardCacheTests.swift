@@ -42,16 +42,4 @@ struct ForwardCacheTests {
         let oldest = cache.response(for: query, now: start)
         #expect(oldest == nil && cache.count == ForwardCache.maximumBytes / 60_000)
     }
-
-    @Test func unresponsiveServersAreTriedLastAndProbedEverySecond() {
-        var health = UpstreamHealth()
-        let (one, other) = (DNSUpstream(host: "10.0.0.1"), DNSUpstream(host: "10.0.0.2"))
-        func servers(_ second: Int) -> [DNSUpstream] { health.servers([one, other], now: start + .seconds(second)) }
-        health.failed(one, now: start)
-        #expect(servers(0) == [other, one])
-        health.failed(other, now: start)
-        #expect([0, 0, 1].map { servers($0).count } == [2, 0, 2])
-        health.responded(other)
-        #expect(servers(1) == [other, one] && servers(10) == [one, other])
-    }
 }

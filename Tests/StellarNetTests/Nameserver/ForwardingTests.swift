@@ -136,13 +136,9 @@ struct ForwardingTests {
             return
         }
         #expect(first[0..<2] != second[0..<2])
-        // SERVFAIL: the first server again; then the failure is relayed.
+        // The last server's failure is relayed.
         let failure = forwarding.received(try reply(to: second, flags: 0x8182, address: nil), using: &generator)
-        guard case .send(servers[0], .datagram, _) = failure else {
-            Issue.record("\(String(describing: failure))")
-            return
-        }
-        guard case .finish(let outcome) = forwarding.failed(using: &generator) else {
+        guard case .finish(let outcome)? = failure else {
             Issue.record("must end")
             return
         }

@@ -47,7 +47,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
 }
 
 /// The real server on loopback, queried by our own code and by `dig`.
-@Suite(.timeLimit(.minutes(10))) struct NameserverTests {
+@Suite(.requires(.dig), .timeLimit(.minutes(10))) struct NameserverTests {
     private let records = [
         Record(type: .a, name: "demo.web.0.stellar", value: "172.16.0.2"),
         Record(type: .txt, name: "big.stellar", value: String(repeating: "t", count: 4000)),
@@ -239,7 +239,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
             slow.append(try await connect(from: "127.0.0.2", ByteBuffer(bytes: largest.readableBytesView.dropLast())))
         }
         try await eventually("the client has its share") {
-            slow.count(where: \.isActive) <= StreamClientHandler.maximumConnectionsOfOne
+            slow.count(where: \.isActive) <= StreamClientHandler.maximumConnections / 2
         }
         let whole = try await connect(from: "127.0.0.3", largest)
         for transport in ["+tcp", "+notcp"] {

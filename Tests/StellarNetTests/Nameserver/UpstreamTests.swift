@@ -16,7 +16,7 @@ private func responses(
     _ queries: [[UInt8]],
     upstreams: [DNSUpstream],
     records: [Record] = [],
-    limits: NameserverDriver.Limits = .init()
+    maximumWaiting: Int = NameserverDriver.maximumWaiting
 ) async throws -> [DNSMessage] {
     let eventLoop = MultiThreadedEventLoopGroup.singleton.next()
     let replies = Mutex<[[UInt8]]>([])
@@ -26,7 +26,7 @@ private func responses(
             configuration: NameserverConfiguration(address: IPv4Address(127, 0, 0, 1)),
             sources: NameserverSources(records, upstreams: upstreams),
             eventLoop: eventLoop,
-            limits: limits
+            maximumWaiting: maximumWaiting
         )
         for bytes in queries {
             driver.resolve(bytes, from: nil, overStream: false) { response in replies.withLock { $0.append(response) } }
@@ -44,7 +44,7 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
 }
 
 /// Upstream servers that do not respond, are slow or lie, over real sockets.
-@Suite(.timeLimit(.minutes(10))) struct UpstreamTests {
+@Suite(.requires(.dig), .timeLimit(.minutes(10))) struct UpstreamTests {
     /// Forged responses arrive before the right one; only the right one counts.
     @Test func forgedResponsesAreIgnored() async throws {
         let upstream = try await ScriptedUpstream { query in
@@ -71,7 +71,7 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
         let upstreams = [liar.upstream, honest.upstream]
         let messages = try await responses([try queryBytes("www.example.org")], upstreams: upstreams)
         #expect(messages.map(addresses) == [[truth]])
-        #expect(liar.queries.count == 1)
+        #expect(liar.queries.count > 1, "the query was sent again, as if there had been no response")
         await liar.stop()
         await honest.stop()
     }
@@ -134,15 +134,46 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
 
     @Test func queriesBeyondTheLimitsFailAtOnce() async throws {
         let upstream = try await ScriptedUpstream { [(addressResponse($0.bytes, truth), false)] }
-        func codes(_ names: [String], _ limits: NameserverDriver.Limits) async throws -> [UInt16: Int] {
+        func codes(_ names: [String]) async throws -> [UInt16: Int] {
             let queries = try names.map { try queryBytes($0) }
-            let messages = try await responses(queries, upstreams: [upstream.upstream], limits: limits)
+            let messages = try await responses(queries, upstreams: [upstream.upstream], maximumWaiting: 8)
             return Dictionary(grouping: messages, by: \.header.code.rawValue).mapValues(\.count)
         }
-        let different = (0..<9).map { "n\($0).example.org" }
-        try await expectEqual(codes(different, .init(forwarded: 4, waiting: 100)), [0: 4, 2: 5])
-        let equal = [String](repeating: "n.example.org", count: 9)
-        try await expectEqual(codes(equal, .init(forwarded: 1, waiting: 6)), [0: 6, 2: 3])
+        try await expectEqual(codes((0..<9).map { "n\($0).example.org" }), [0: 4, 2: 5])
+        try await expectEqual(codes([String](repeating: "n.example.org", count: 9)), [0: 4, 2: 5])
+        await upstream.stop()
+    }
+
+    /// The first server knows names that the second does not, as on a company's network.
+    @Test func aDeadNameChangesNothingForOtherNames() async throws {
+        let first = try await ScriptedUpstream { query in
+            query.bytes.firstRange(of: Array("dead".utf8)) == nil ? [(addressResponse(query.bytes, truth), false)] : []
+        }
+        let second = try await ScriptedUpstream { [(addressResponse($0.bytes, lie), false)] }
+        for upstreams in [[first.upstream], [first.upstream, second.upstream]] {
+            let server = Nameserver(
+                NameserverConfiguration(address: IPv4Address(127, 0, 0, 1), port: 0),
+                NameserverSources(upstreams: upstreams),
+                logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            )
+            let options = ["@127.0.0.1", "-p", "\(try await server.start())", "+tries=1", "+time=60", "+short"]
+            _ = try await ChildProcess.check("dig", options + ["dead.example.org"])
+            let found = try await ChildProcess.check("dig", options + (0..<10).map { "n\($0).example.org" })
+            #expect(found == String(repeating: "192.0.2.1\n", count: 10))
+            await server.stop()
+        }
+        await first.stop()
+        await second.stop()
+    }
+
+    /// The server answers the first datagram only when the second arrives, so it is both slow and lossy.
+    @Test func aLateResponseCounts() async throws {
+        let earlier = Mutex<[UInt8]?>(nil)
+        let upstream = try await ScriptedUpstream { query in
+            earlier.withLock { exchange(&$0, with: query.bytes) }.map { [(addressResponse($0, truth), false)] } ?? []
+        }
+        let messages = try await responses([try queryBytes("www.example.org")], upstreams: [upstream.upstream])
+        #expect(messages.map(addresses) == [[truth]])
         await upstream.stop()
     }
 

@@ -19,16 +19,14 @@ struct OverlayPlanTests {
 
     private func plan(
         _ mode: OverlayMode,
-        peers: [OverlayPeer]? = nil,
-        added: [AddedRoute] = []
+        peers: [OverlayPeer]? = nil
     ) throws -> OverlayPlan {
         let plan = OverlayPlan(
             mode,
             subnet: try subnet("172.16.0.0/22"),
             address: Self.own,
             peers: try peers ?? self.peers(),
-            claimed: try (peers ?? self.peers()).map(\.subnet),
-            added: added
+            claimed: try (peers ?? self.peers()).map(\.subnet)
         )
         return try #require(plan)
     }
@@ -47,7 +45,7 @@ struct OverlayPlanTests {
         let plan = try plan(.routes)
         #expect(plan.source == IPv4Address(172, 16, 0, 1) && plan.device == nil)
         #expect(
-            plan.routes.map { "\($0.destination) \($0.gateway) \($0.node ?? "")" } == [
+            plan.routes.map { "\($0.destination) \($0.gateway) \($0.node)" } == [
                 "172.16.4.0/22 10.0.0.2 b", "172.16.8.0/22 10.0.0.3 c",
             ]
         )
@@ -83,21 +81,16 @@ struct OverlayPlanTests {
         #expect(OverlayState(routes: [present, other]).steps(to: routes).steps == [])
     }
 
-    /// Overlapping claims, another node with this node's address, added routes into the cluster.
+    /// Overlapping claims, another node with this node's address.
     @Test func conflictingPeersAndRoutesAreLeftOut() throws {
         let odd = [
             OverlayPeer(node: "x", subnet: try subnet("172.16.0.0/23"), address: IPv4Address(10, 0, 0, 8)),
             OverlayPeer(node: "y", subnet: try subnet("172.16.4.0/24"), address: IPv4Address(10, 0, 0, 9)),
             OverlayPeer(node: "z", subnet: try subnet("172.16.12.0/22"), address: Self.own),
         ]
-        let added = [
-            AddedRoute(destination: try subnet("192.168.9.0/24"), target: IPv4Address(10, 0, 0, 200)),
-            AddedRoute(destination: try subnet("172.16.5.0/24"), target: IPv4Address(10, 0, 0, 201)),
-            AddedRoute(destination: try subnet("0.0.0.0/0"), target: IPv4Address(10, 0, 0, 202)),
-        ]
-        let plan = try plan(.routes, peers: try peers() + odd, added: added)
-        #expect(plan.routes.map(\.destination.description) == ["172.16.4.0/22", "172.16.8.0/22", "192.168.9.0/24"])
-        #expect(plan.routes.map(\.node) == ["b", "c", nil])
+        let plan = try plan(.routes, peers: try peers() + odd)
+        #expect(plan.routes.map(\.destination.description) == ["172.16.4.0/22", "172.16.8.0/22"])
+        #expect(plan.routes.map(\.node) == ["b", "c"])
     }
 
     @Test func stepsContainOnlyDifferences() throws {

@@ -36,7 +36,6 @@ struct ContainerNetworkTests {
             var configuration = ContainerNetworkConfiguration(
                 nodeID: "n1",
                 subnet: subnet,
-                peerAddress: "127.0.0.1:1",
                 socket: socket
             )
             configuration.bridge = Self.bridgeName
@@ -560,7 +559,7 @@ struct ContainerNetworkTests {
         let configuration = ContainerNetworkConfiguration(
             nodeID: "n",
             subnet: IPv4Subnet("10.213.0.0/24"),
-            peerAddress: ""
+            socket: ""
         )
         let network = ContainerNetwork(configuration, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
         let error = await #expect(throws: StellarError.self) { try await network.makeNamespace(id) }

@@ -11,17 +11,9 @@ import Synchronization
 final class FakeDaemon: Sendable {
     let nodeID: String
     let addresses: Addresses
-    /// With TLS, the TCP address beside its socket.
-    let address: RPCAddress?
     private let server: RPCServer
 
-    /// - Parameter tls: makes it listen on ``address``, a port of loopback, too.
-    init(
-        nodeID: String,
-        subnet: IPv4Subnet,
-        socket: String,
-        tls: RPCTLSConfiguration.Server? = nil
-    ) async throws {
+    init(nodeID: String, subnet: IPv4Subnet, socket: String) async throws {
         self.nodeID = nodeID
         let pool = Addresses(AddressPool(subnet: subnet))
         addresses = pool
@@ -50,9 +42,8 @@ final class FakeDaemon: Sendable {
                 },
             ]
         )
-        server = RPCServer(services: [service], configuration: RPCServerConfiguration(tls: tls))
+        server = RPCServer(services: [service])
         _ = try await server.bind(.unix(path: socket))
-        address = tls == nil ? nil : try await server.bind(.tcp(host: "127.0.0.1", port: 0))
     }
 
     /// The pool, shared by calls.

@@ -241,7 +241,7 @@ import Testing
         _ = machine.effects()
         machine.lost(1, RPCError(.unavailable, "Connection refused"), now: Self.start)
         var effects = machine.effects()
-        let error = RPCError(.unavailable, "cannot connect to peer: Connection refused")
+        let error = RPCError(connection: .notEstablished, "cannot connect to peer: Connection refused")
         #expect(effects.first == .end(1, error, trailers: [:]))
         guard case .wake? = effects.last, effects.count == 2 else {
             Issue.record("\(effects)")
@@ -261,7 +261,7 @@ import Testing
         machine.begin(1)
         #expect(machine.effects() == [.connect(1), .wakeConnection(1, at: Self.start + .seconds(3))])
         machine.tick(1, now: Self.start + .seconds(3))
-        let error = RPCError(.unavailable, "peer did not respond within 3.0 seconds")
+        let error = RPCError(connection: .timedOut, "peer did not respond within 3.0 seconds")
         #expect(machine.effects() == [.close(1, error)])
         machine.lost(1, nil, now: Self.start + .seconds(3))
         #expect(machine.effects().first == .end(1, error, trailers: [:]))
@@ -279,7 +279,7 @@ import Testing
         machine.tick(1, now: Self.start + .seconds(14))
         #expect(machine.effects() == [.ping(1), .wakeConnection(1, at: Self.start + .seconds(16))])
         machine.tick(1, now: Self.start + .seconds(16))
-        let error = RPCError(.unavailable, "peer did not respond to a ping")
+        let error = RPCError(connection: .timedOut, "peer did not respond to a ping")
         #expect(machine.effects() == [.close(1, error)])
         machine.lost(1, nil, now: Self.start + .seconds(16))
         #expect(machine.effects() == [.end(1, error, trailers: [:])])
@@ -308,7 +308,7 @@ import Testing
         machine.begin(1)
         _ = machine.effects()
         machine.receive(.goAway(lastStream: 0, .noError, debug: ""), from: 1, now: Self.start)
-        #expect(machine.effects() == [.close(1, RPCError(.unavailable, "peer is going away: NO_ERROR"))])
+        #expect(machine.effects() == [.close(1, RPCError(connection: .notEstablished, "peer is going away: NO_ERROR"))])
     }
 
     @Test func closeWaitsForOpenCalls() {

@@ -83,18 +83,6 @@ import Testing
         }
     }
 
-    @Test func onePortServesClientsWithAndWithoutTLS() async throws {
-        try await TLSFixture.with { fixture in
-            var server = fixture.serverConfiguration
-            server.allowsPlaintext = true
-            let errors = [
-                try await outcome(server: server, client: fixture.clientConfiguration),
-                try await outcome(server: server, client: nil),
-            ]
-            #expect(errors == [nil, nil])
-        }
-    }
-
     @Test(arguments: [
         ("stellar://c1/node/ctr-01", true), ("stellar://c1/node/", true), ("stellar://c1/node/ctr-0", false),
         ("stellar://c2/node/", false), ("stellar://c1/node/ctr-01/", false),

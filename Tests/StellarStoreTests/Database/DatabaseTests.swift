@@ -159,7 +159,7 @@ struct DatabaseTests {
     }
 
     /// - Parameter headerFormat: 0 if the earlier version crashed before its first checkpoint.
-    @Test(arguments: [0, 1, 3] as [UInt8]) func rejectsOlderFormatWithoutChangingIt(
+    @Test(arguments: [0, 1, 6] as [UInt8]) func rejectsOlderFormatWithoutChangingIt(
         headerFormat: UInt8
     ) async throws {
         let directory = try DatabaseDirectory()
@@ -167,7 +167,7 @@ struct DatabaseTests {
         let database = try await Database.open(path: source, schema: .local)
         try await database.write { connection in
             try Buckets(connection).set("key", in: "bucket", to: [1])
-            try connection.execute("PRAGMA user_version=3")
+            try connection.execute("PRAGMA user_version=6")
         }
         // The files as a crash leaves them: the last write is only in the write-ahead log.
         var main = try read(source)

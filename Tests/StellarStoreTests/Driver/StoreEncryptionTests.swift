@@ -109,15 +109,4 @@ struct StoreEncryptionTests {
             #expect(ProcFile.read(keyFile) == replacement)
         }
     }
-
-    @Test func aBackupNeedsItsKeyAndSurvivesARotation() async throws {
-        try await withStore { _, store in
-            let backup = try StoreBackup.encode(store.entries("b"), keys: try await store.database.keys)
-            #expect(backup.firstRange(of: Self.secret) == nil)
-            try await store.database.rotateKey()
-            let keys = try await store.database.keys.all
-            try expectEqual(StoreBackup.decode(backup, keys: keys).map(\.value), [[], Self.secret])
-            #expect(throws: StoreBackupError.cannotDecrypt) { try StoreBackup.decode(backup, keys: [keys[0]]) }
-        }
-    }
 }

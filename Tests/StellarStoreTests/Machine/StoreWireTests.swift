@@ -75,24 +75,21 @@ struct StoreWireTests {
             entries: Array(Self.entries.prefix(2))
         )
         let expected: [UInt8] =
-            [0xB1, 2] + Array("n1".utf8) + [0, 0, 0, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0, 0, 0, 12, 2]
+            [0xC1, 2] + Array("n1".utf8) + [0, 0, 0, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0, 0, 0, 12, 2]
             + [4, 1] + Array("b".utf8) + [3] + Array("one".utf8) + [0, 0, 0, 0, 0, 0, 0, 11, 5] + Array("value".utf8)
             + [7, 3] + Array("two".utf8) + [0, 0, 0, 0, 0, 0, 0, 12]
         #expect(StoreMessage.fresh(run).encoded() == expected)
     }
 
-    /// Development versions encoded messages the same way, but with other type bytes and other records in them.
+    /// Versions before 0.6 encoded messages the same way, but with other type bytes and other records in them.
     @Test func messagesOfTheEarlierFormatAreRefused() {
         for message in Self.messages {
             var bytes = message.encoded()
             bytes[0] -= 0x10
             #expect(throws: StoreWireError.unknownType(bytes[0])) { try StoreMessage(bytes) }
         }
-        let hello: [UInt8] = [1, 2] + Array("n1".utf8) + [0, 0, 0, 0]
-        #expect(throws: StoreWireError.unknownType(1)) { try StoreExchangeMessage(hello) }
-        #expect(throws: StoreBackupError.unknownFormat) {
-            try StoreBackup.decode(Array("stellar store 1\n".utf8) + [UInt8](repeating: 0, count: 8), keys: [])
-        }
+        let hello: [UInt8] = [5, 2] + Array("n1".utf8) + [0, 0, 0, 0]
+        #expect(throws: StoreWireError.unknownType(5)) { try StoreExchangeMessage(hello) }
     }
 
     @Test func runsAreValidated() {
@@ -110,9 +107,9 @@ struct StoreWireTests {
 
     @Test func impossibleLengthsAreRejected() {
         // A count of two to the 40 entries, in a few bytes.
-        let many: [UInt8] = [0xB2, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20, 0, 0]
+        let many: [UInt8] = [0xC2, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20, 0, 0]
         #expect(throws: StoreWireError.truncated) { try StoreMessage(many) }
-        #expect(throws: StoreWireError.outOfRange) { try StoreMessage([0xB2] + [UInt8](repeating: 0xFF, count: 12)) }
+        #expect(throws: StoreWireError.outOfRange) { try StoreMessage([0xC2] + [UInt8](repeating: 0xFF, count: 12)) }
         #expect(throws: StoreWireError.unknownType(8)) { try StoreMessage([8]) }
         #expect(throws: StoreWireError.unknownType(9)) { try StoreExchangeMessage([9]) }
         let huge = StoreEntry(

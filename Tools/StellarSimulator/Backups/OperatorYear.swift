@@ -27,8 +27,9 @@ final class OperatorYear {
 
     /// More would make a run slower, and its history harder to read.
     private static let busyDays = 3
-    /// Long enough for a rollout's progress deadline and for the restart delay of a process.
-    private static let settleLimit = Duration.seconds(400)
+    /// Long enough for a rollout's progress deadline and for the restart delay of a process. A replica that a restore holds
+    /// cannot return to its former node, so its move lasts for `ReschedulePlanner.returnLimit`.
+    private static let settleLimit = Duration.seconds(700)
     /// Long enough for the schedule to make a backup and delete the expired ones.
     private static let night = Duration.seconds(125)
 
@@ -155,10 +156,12 @@ final class OperatorYear {
         let found = try terminal.run(nil) { daemon, _ in
             try await daemon.apps.commands.rollbackCommand(for: SimulatedShop.name, to: "")
         }
-        guard case .success(let command) = found, case .rollback(let app, _, _) = command else { return }
-        let version = SimulatedShop.version(of: app.services[0])
+        guard case .success(let command) = found, case .rollback(let release) = command else { return }
+        let version = SimulatedShop.version(of: release.app.services[0])
         try insist("rollback to version \(version)", fault: anyFault()) { daemon, _ in
-            try await daemon.apps.commands.run(command) { _ in }
+            var request = ChangeRequest(command)
+            request.allowsMigratedData = true
+            try await daemon.apps.commands.run(request) { _ in }
         }
         expect { $0.state.code = Int(version) }
     }
@@ -183,7 +186,10 @@ final class OperatorYear {
         let isStart = state.stopped.contains(service)
         let name = "\(SimulatedShop.name).\(service)"
         try insist("\(isStart ? "start" : "stop") \(name)", fault: anyFault()) { daemon, _ in
-            guard await (daemon.apps.commands.latest(SimulatedShop.name)?.stopped[service] != nil) == isStart else {
+            guard
+                await (daemon.apps.commands.latest(SimulatedShop.name)?.override(of: service).isStopped == true)
+                    == isStart
+            else {
                 return
             }
             try await daemon.apps.commands.run(isStart ? .start(name) : .stop(name)) { _ in }
@@ -206,14 +212,6 @@ final class OperatorYear {
         guard case .failure = result else { return }
         guard fault != nil else { throw Violation(text: "that command should have worked") }
         try insist(text, fault: nil, command)
-        try resumeRollout()
-    }
-
-    private func resumeRollout() throws {
-        guard shop.desired?.rollout != nil else { return }
-        try insist("apps rollout resume shop", fault: nil) { daemon, _ in
-            try await daemon.apps.rollout(SimulatedShop.name, .resume) { _ in }
-        }
     }
 
     // MARK: Volumes
@@ -365,7 +363,6 @@ final class OperatorYear {
         }
         try settle()
         guard shop.desired?.restore == nil else { throw Violation(text: "the app is still held") }
-        try resumeRollout()
     }
 
     private func attempt(_ restore: OperatorModel.Restore) throws -> OperatorModel.Answer {
@@ -425,7 +422,7 @@ final class OperatorYear {
             throw Violation(text: (shop.isSettled ? "the hosts differ" : "the cluster does not settle") + differences)
         }
         models = models.filter(shop.agrees)
-        guard models[0].held == nil, shop.desired?.rollout == nil else { return }
+        guard models[0].held == nil, shop.desired?.release.stop == nil else { return }
         counter += 1
         shop.write(counter)
         expect { $0.write(counter) }
@@ -443,9 +440,7 @@ final class OperatorYear {
             expected.subtracting(found).map { "expected: \($0)" }
             + found.subtracting(expected).map { "found:    \($0)" }
         if shop.desired?.restore != nil { lines.append("found:    a restore holds the app") }
-        if let rollout = shop.desired?.rollout {
-            lines.append("found:    a \(rollout.state) rollout \(rollout.reason)")
-        }
+        if let failure = shop.desired?.failure { lines.append("found:    a failed deploy: \(failure.reason)") }
         return lines.sorted().map { "\n    \($0)" }.joined()
     }
 
@@ -492,7 +487,9 @@ extension OperatorModel.Answer {
         case .success: self = .succeeded
         case .failure where !hadFault: self = .refused
         case .failure(let error) where error.message.contains("nothing was changed"): self = .unchanged
-        case .failure(let error): self = error.message.contains("before the restore: sctl") ? .undoable : .interrupted
+        case .failure(let error):
+            let undo = Remedy("backups", "restore", SimulatedShop.name, "--undo")
+            self = error.remedies.contains(undo) ? .undoable : .interrupted
         }
     }
 }

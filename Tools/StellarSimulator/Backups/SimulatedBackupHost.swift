@@ -56,17 +56,30 @@ extension SimulatedBackupHost: BackupCluster {
     var own: Node { cluster.node(life.index) }
     var clock: HostClock { cluster.clock(of: life) }
 
-    func nodes() -> [NodeView] { store.labeled(cluster.views(of: life.index)) }
+    /// Simulated daemons do not watch their disks, so this adds what they would announce.
+    func nodes() -> [NodeView] {
+        store.labeled(cluster.views(of: life.index)).map { view in
+            var view = view
+            view.isDiskFull = cluster.hosts[cluster.index(of: view.id)].disk.isFull
+            return view
+        }
+    }
+
     func gossipKeys() -> [GossipKey] { [] }
 
-    func perform(_ task: PeerBackupTask, on node: String, report: @escaping BackupReporter) async throws -> Data {
+    func perform(
+        _ task: PeerBackupTask,
+        on node: String,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws -> Data {
         if let view = nodes().first(where: { $0.id == node }), !view.isReachable {
             throw StellarError(.unavailable, view.standing)
         }
         let index = cluster.index(of: node)
         return try await cluster.call(index, from: life) { _ in
             guard let backups = cluster.lives[index]?.backups else { throw CancellationError() }
-            return try await backups.context.perform(task, report: report)
+            return try await backups.context.perform(task, by: requester, report: report)
         }
     }
 }

@@ -104,7 +104,8 @@ struct SimulatedShop {
         guard let held = model.held else {
             guard desired?.restore == nil, (desired == nil) == (model.state.code == nil) else { return false }
             // A rollout that has failed starts no further services.
-            return desired?.rollout == nil ? facts == model.state.facts : Set(facts).isSubset(of: model.state.facts)
+            return desired?.release.stop == nil
+                ? facts == model.state.facts : Set(facts).isSubset(of: model.state.facts)
         }
         // A database runs while its dump loads.
         return desired?.restore != nil && running.subtracting(usesDump ? ["db"] : []).isDisjoint(with: held)

@@ -60,7 +60,7 @@ extension ClusterSimulation {
         return ledger.pending.isEmpty
             && caches.allSatisfy { cache in
                 cache?.apps.allSatisfy { name, desired in
-                    desired.moves.isEmpty && desired.rollout?.state != .running
+                    desired.moves.isEmpty && desired.rollout == nil
                         && cache?.versions[name] == caches[0]?.versions[name]
                 } ?? false
             }
@@ -87,12 +87,11 @@ extension ClusterSimulation {
         in store: ReplicatedStore
     ) -> [(app: String, entry: StoreEntry, command: AppVersion.Write?)] {
         var found: [(app: String, entry: StoreEntry, command: AppVersion.Write?)] = []
-        for entry in store.entries(in: Tables.rollouts) + store.entries(in: Tables.amendments) {
-            if let key = Tables.rollouts.key(of: entry) { found.append((key.app, entry, key.command)) }
-            if let key = Tables.amendments.key(of: entry) { found.append((key.app, entry, key.revision)) }
+        for entry in store.entries(in: Tables.rollouts) {
+            if let key = Tables.rollouts.key(of: entry) { found.append((key.app, entry, key.revision)) }
         }
         for row in store.rows(in: Tables.placements) { found.append((row.key.app, row.entry, row.value.command)) }
-        for row in store.rows(in: Tables.choices) { found.append((row.key.parent, row.entry, nil)) }
+        for row in store.rows(in: Tables.overrides) { found.append((row.key.parent, row.entry, nil)) }
         return found
     }
 
@@ -119,7 +118,7 @@ extension ClusterSimulation {
         for command in ledger.pending {
             add(.stuck, "\(command.app): \(command.description)\(ledger.history(of: command.app))")
         }
-        // A restarted daemon resumes its pending commands, so those must finish too.
+        // A restarted daemon must withdraw the commands that it was running.
         let names = daemons.indices.map { node($0).id }
         for app in first.store.pendingCommands(on: names, first.reconciler.cache.current).keys.sorted() {
             add(.stuck, "a command about \(app)")
@@ -138,10 +137,10 @@ extension ClusterSimulation {
         let records = ledger.apps.map { ($0, first.store.records(of: $0)) }
         for (app, record) in records { found += recordDifferences(app, record) }
         let apps = records.compactMap { try? $0.1?.merged() }
-        // A paused rollout is not stuck: it is waiting for the user.
-        for desired in apps where desired.rollout?.state == .running {
-            add(.stuck, "the rollout of \(desired.app.name)")
+        for desired in apps where desired.rollout != nil {
+            add(.stuck, "the rollout of \(desired.name)\(ledger.history(of: desired.name))")
         }
+        for id in apps.flatMap(\.unplacedReplicas) { add(.missing, "\(id) has no node\(ledger.history(of: id.app))") }
         for desired in apps { for (id, move) in desired.moves { add(.stuck, "\(id), which left \(move.from)") } }
         for index in hosts.indices { found += hostDifferences(index, apps) }
         return found + volumeDifferences()
@@ -173,7 +172,7 @@ extension ClusterSimulation {
     private func recordDifferences(_ app: String, _ record: AppRecords?) -> [Violation] {
         let commands = ledger.commands.filter { $0.app == app }
         let held = quarantined(app)
-        let kept = commands.filter { !$0.isGone && !$0.isAmendment }.compactMap(\.version).filter { version in
+        let kept = commands.filter { !$0.isGone && !$0.isOverride }.compactMap(\.version).filter { version in
             !held.contains { version <= $0 }
         }.max()
         // Treat an old tombstone as no record. It can come from a node that was offline while a newer one was purged.
@@ -197,15 +196,15 @@ extension ClusterSimulation {
                 )
             ]
         }
-        // After months, an amendment may be in quarantine.
+        // After months, an override may be in quarantine.
         if passed == 0, let store = lives[0]?.daemon?.store,
-            let lost = ledger.lostAmendments(of: record, in: store).first
+            let lost = ledger.lostOverrides(of: record, in: store).first
         {
             return [Violation(rule: .lost, time: time, detail: "\(app): \(lost.description)\(ledger.history(of: app))")]
         }
         let desired = try? record.merged()
-        let withoutChoices = record.entries.filter { Tables.choices.key(of: $0) == nil }
-        let written = try? AppRecords(revision: record.revision, others: withoutChoices)?.merged()
+        let withoutOverrides = record.entries.filter { Tables.overrides.key(of: $0) == nil }
+        let written = try? AppRecords(revision: record.revision, others: withoutOverrides)?.merged()
         guard commands.contains(where: { $0.explains(written, version) }), desired.map({ ledger.gave($0.app) }) ?? true
         else {
             let content = desired?.app.services.map { "\($0.name) x \($0.replicas) of \($0.image)" } ?? ["deleted"]
@@ -314,30 +313,25 @@ extension ClusterSimulation {
             + answerDifferences(index, daemon, inspection)
     }
 
-    /// Returns a violation for each record that should have been garbage-collected: rollout statuses and amendments of
+    /// Returns a violation for each record that should have been garbage-collected: rollout statuses of
     /// earlier revisions, any record of a deleted app, and the records of a deletion that was not lost.
     private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
         let store = daemon.store
         let obsolete = collectable(in: store).filter { app, entry, command in
             guard let revision = store.entry(app, in: Tables.apps), revision.value != nil else { return true }
-            guard let command, entry.key.bucket != StoreBucket.placements, command != AppVersion.Write(revision) else {
-                return false
-            }
-            // The status of an amendment stays for as long as its node has one of the current revision.
-            return command < AppVersion.Write(revision)
-                || !store.entries(in: Tables.amendments).contains {
-                    $0.origin == command.origin && Tables.amendments.key(of: $0)?.revision == AppVersion.Write(revision)
-                }
+            return command.map { entry.key.bucket != StoreBucket.placements && $0 != AppVersion.Write(revision) }
+                ?? false
         }
         let alerts = daemon.reconciler.cache.current.apps.values.flatMap { AppRemoval.lost(in: $0, store: store) }.map(
             \.entry
         )
         return (obsolete.map(\.entry) + store.entries(in: Tables.removals).filter { !alerts.contains($0) }).map {
-            Violation(
-                rule: .leak,
-                time: time,
-                detail: "node \(index): obsolete record \($0.key.key) in \($0.key.bucket)"
-            )
+            entry in
+            let app = obsolete.first { $0.entry == entry }.flatMap { store.entry($0.app, in: Tables.apps) }
+            let revision = app.map { "\($0.value == nil ? "tombstone" : "revision") \(AppVersion.Write($0).short)" }
+            let record = "\(entry.key.key) in \(entry.key.bucket), written as \(AppVersion.Write(entry).short)"
+            let detail = "node \(index): obsolete record \(record); its app has \(revision ?? "no record")"
+            return Violation(rule: .leak, time: time, detail: detail)
         }
     }
 

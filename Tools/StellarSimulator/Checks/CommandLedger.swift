@@ -12,7 +12,6 @@ struct CommandLedger {
             case scale(service: String, replicas: Int)
             case delete
             case restart
-            case rollout(AppCommand.RolloutChange)
             case rollback
             case stop
             case start
@@ -41,15 +40,20 @@ struct CommandLedger {
         var report: RolloutReport?
         /// Whether the command's record was lost with the only disk that held it.
         var isGone = false
-        /// Whether the command may run again, because its node was restored from a disk on which it may still be
-        /// pending.
-        var mayRepeat = false
-        /// Whether the command was stored as an amendment, which gives way to a deploy or delete that it missed.
-        var isAmendment = false
-        /// The amendment and the choices that the command wrote.
+        /// Whether its node has lost its disk since, or got an older one, so that the outcome's record may be gone.
+        var hasLostDisk = false
+        /// The overrides that the command wrote.
         var entries: [StoreEntry] = []
         /// When the app that the command changed was created.
         var appCreatedAt: Int64?
+
+        /// Whether the command writes overrides instead of a revision.
+        var isOverride: Bool {
+            switch kind {
+            case .scale, .stop, .start: true
+            case .create, .delete, .restart, .rollback, .move, .volume: false
+            }
+        }
 
         /// Whether this command may have left the app deleted.
         ///
@@ -59,17 +63,18 @@ struct CommandLedger {
             switch kind {
             case .delete: return true
             case .create: return version == nil
-            case .scale, .restart, .rollout, .rollback, .stop, .start, .move, .volume: return false
+            case .scale, .restart, .rollback, .stop, .start, .move, .volume: return false
             }
         }
 
         /// Whether this command, rather than an automatic rollback, may be the reason why `earlier` no longer applies.
         func mayHaveReplaced(_ earlier: Command) -> Bool {
+            if isOverride { return false }
             if let version, let other = earlier.version, version >= other { return version != other }
             if case .failed(let error) = outcome, error.outcome == .rolledBack, case .create = kind {
-                return mayRepeat
+                return hasLostDisk
             }
-            return endTime >= earlier.time || mayRepeat
+            return endTime >= earlier.time || hasLostDisk
         }
 
         var isAcknowledged: Bool { if case .acknowledged = outcome { true } else { false } }
@@ -88,7 +93,6 @@ struct CommandLedger {
                 case .scale(let service, let replicas): "scale \(service) to \(replicas)"
                 case .delete: "delete"
                 case .restart: "restart"
-                case .rollout(let change): "rollout \(change)"
                 case .rollback: "rollback"
                 case .stop: "stop"
                 case .start: "start"
@@ -108,31 +112,19 @@ struct CommandLedger {
 
         /// Whether this command could have produced the given state of the app. A nil `desired` means deleted.
         func explains(_ desired: DesiredApp?, _ version: AppVersion.Write) -> Bool {
-            // After a rollback, the spec comes from an earlier command, so the versions need not match.
-            let isBack = desired.map { !$0.rollbackReason.isEmpty } ?? false
-            if case .acknowledged(let own) = outcome, own != version, !mayRepeat, !isBack {
-                return false
-            }
+            // After a failure, the services can come from an earlier command, so the versions need not match.
+            let hasFailed = desired?.failure != nil
+            if case .acknowledged(let own) = outcome, own != version, !hasFailed { return false }
             switch (kind, desired) {
             case (.create(let app), let desired?):
+                // A stop mixes the services of several commands; `gave` checks each.
+                if desired.release.stop != nil { return true }
                 // Compare only images, because `sctl rollback` keeps the app's current replica counts.
-                if isBack { return desired.app.services.map(\.image) == app.services.map(\.image) }
-                // A stopped service stays stopped, and remembers the new count.
-                var started = desired.app
-                for (service, count) in desired.stopped { started.setReplicas(of: service, to: count) }
-                // A count that was set with `scale` holds while the file's count is unchanged.
-                for (service, count) in desired.declaredReplicas ?? [:] where desired.scaled.contains(service) {
-                    started.setReplicas(of: service, to: count)
-                }
-                return started.services.map(Shape.init) == app.services.map(Shape.init)
-            // A failed create deletes the app again if none of its replicas ever ran. So can one that runs again.
-            case (.create, nil): return self.version == nil || mayRepeat
-            case (.scale(let service, let replicas), let desired?):
-                return desired.app.service(named: service)?.replicas == replicas
-            case (.rollout(let change), let desired?): return desired.command == "rollout \(change)"
+                if hasFailed { return desired.app.services.map(\.image) == app.services.map(\.image) }
+                return desired.release.app.services.map(Shape.init) == app.services.map(Shape.init)
+            // A failed create deletes the app again if none of its replicas ever ran.
+            case (.create, nil): return self.version == nil
             case (.rollback, let desired?): return desired.command.hasPrefix("rollback")
-            case (.stop, let desired?): return desired.command.hasPrefix("stop")
-            case (.start, let desired?): return desired.command.hasPrefix("start")
             case (.delete, nil): return true
             default: return false
             }
@@ -143,15 +135,15 @@ struct CommandLedger {
     struct RolloutReport: Equatable {
         var command: AppVersion.Write
         var revision: String
-        var isPaused: Bool
-        var isRollback: Bool
+        var ending: DeployFailure.Ending?
 
         init(_ desired: DesiredApp, command: AppVersion.Write) {
             self.command = command
-            revision = Revision.id(of: desired.app, desired.images)
-            isPaused = desired.rollout != nil
-            isRollback = !desired.rollbackReason.isEmpty
+            revision = desired.release.hash
+            ending = desired.lastFailure?.ending
         }
+
+        var isRollback: Bool { ending == .rolledBack }
     }
 
     /// The fields of a service that are compared to match a record with a create command.
@@ -233,21 +225,10 @@ struct CommandLedger {
         commands[number].report = report
     }
 
-    /// Notes how a command that has just ended was stored.
-    mutating func noteRecords(of number: Int, in store: ReplicatedStore) {
-        let app = commands[number].app
-        switch commands[number].kind {
-        case .create, .delete: return
-        default: break
-        }
-        guard let version = commands[number].version, let records = store.records(of: app) else { return }
-        commands[number].isAmendment = AppVersion.Write(records.revision) < version
-        commands[number].appCreatedAt = (try? records.merged())?.createdAt
-        commands[number].entries = store.entries(in: Tables.amendments).filter { AppVersion.Write($0) == version }
-        guard records.version.command == version else { return }
-        commands[number].entries += store.entries(in: Tables.choices, under: app).filter {
-            $0.origin == version.origin && $0.stamp > version.stamp
-        }
+    /// Notes the overrides that a command has written.
+    mutating func noteOverrides(_ entries: [StoreEntry], of number: Int, appCreatedAt: Int64?) {
+        commands[number].entries = entries
+        commands[number].appCreatedAt = appCreatedAt
     }
 
     mutating func crashed(_ node: Int) {
@@ -259,7 +240,7 @@ struct CommandLedger {
     /// `isHeld` returns whether another disk has the version that a command wrote, or a newer one.
     mutating func lostDisk(of node: Int, isHeld: (Command, AppVersion.Write) -> Bool) {
         hasLostRecords = true
-        for number in commands.indices where commands[number].node == node { commands[number].mayRepeat = true }
+        for number in commands.indices where commands[number].node == node { commands[number].hasLostDisk = true }
         for number in commands.indices {
             guard let version = commands[number].version, !isHeld(commands[number], version) else { continue }
             commands[number].isGone = true
@@ -282,7 +263,8 @@ struct CommandLedger {
                 default: false
                 }
             }
-            return own.contains { $0.image == shape.image }
+            // A stop can put the digest into an image name.
+            return own.contains { shape.image.hasPrefix($0.image) }
                 && (isScaled || own.contains { $0.replicas == shape.replicas })
         }
     }
@@ -302,7 +284,7 @@ struct CommandLedger {
         }
         // A deploy that is rolled back must not take an earlier, successful one with it.
         let deploys = all.filter { if case .create = $0.kind { !$0.isGone } else { false } }
-        if !desired.rollbackReason.isEmpty, desired.rollout == nil,
+        if final.isRollback,
             let version = deploys.compactMap(\.version).max(),
             let deploy = deploys.first(where: { $0.version == version }), case .create(let app) = deploy.kind,
             app.services.map(\.image) != desired.app.services.map(\.image),
@@ -323,7 +305,7 @@ struct CommandLedger {
             let home = VolumeID(name).flatMap(desired.volumes.primary)?.node
             if !isExplained, home ?? node != node { reversed.append(move) }
         }
-        return reversed.filter { !$0.mayRepeat }.map(\.description)
+        return reversed.filter { !$0.hasLostDisk }.map(\.description)
     }
 
     var acknowledged: Int { commands.count { $0.version != nil } }

@@ -183,7 +183,7 @@ extension ClusterSimulation {
                 guard index != node, let store = daemon?.store, let records = store.records(of: command.app) else {
                     return false
                 }
-                if command.isAmendment { return command.entries.allSatisfy(store.holds) }
+                if command.isOverride { return command.entries.allSatisfy(store.holds) }
                 return AppVersion.Write(records.revision) >= version
             }
         }

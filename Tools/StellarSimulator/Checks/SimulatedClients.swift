@@ -32,10 +32,9 @@ struct SimulatedClients {
         else { return }
         let kind: CommandLedger.Command.Kind =
             switch Int.random(in: focus == .everything ? 0..<9 : -5..<7, using: &random) {
-            case -5: .rollout(.pause)
-            case -4, -3: .rollout(.resume)
-            case -2: .rollout(.undo)
-            case -1: .rollback
+            case -5: .stop
+            case -4, -3: .start
+            case -2, -1: .rollback
             case 0..<4: .create(newApp(app))
             case 4: .scale(service: "web", replicas: Int.random(in: 1...5, using: &random))
             case 5: .restart
@@ -91,29 +90,34 @@ extension ClusterSimulation {
         let number = self.ledger.begin(command)
         if case .volume(let command) = kind, let volume = command.removedVolume { volumeLedger.deleted.insert(volume) }
         task(life) {
-            let outcome: CommandLedger.Command.Outcome
+            var outcome: CommandLedger.Command.Outcome
+            let before = daemon.store.entries(in: Tables.overrides, under: app)
             do { outcome = .acknowledged(try await Self.result(of: kind, app, daemon.apps)) } catch {
                 outcome = .failed(AppError(of: error))
             }
-            let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
+            let cache = daemon.apps.context.cache.current
+            if command.isOverride, case .acknowledged = outcome {
+                let written = daemon.store.entries(in: Tables.overrides, under: app).filter {
+                    $0.origin == daemon.store.node && !before.contains($0)
+                }
+                outcome = .acknowledged(written.map { AppVersion.Write($0) }.min())
+                self.ledger.noteOverrides(written, of: number, appCreatedAt: cache.apps[app]?.createdAt)
+            }
+            let report = command.isOverride ? nil : Self.report(of: outcome, app: app, cache)
             self.ledger.end(number, outcome, at: self.time, report: report)
-            self.ledger.noteRecords(of: number, in: daemon.store)
         }
     }
 
     /// How a command's rollout ended, if the command's result says so.
     private static func report(
-        of kind: CommandLedger.Command.Kind,
-        _ outcome: CommandLedger.Command.Outcome,
+        of outcome: CommandLedger.Command.Outcome,
         app: String,
         _ cache: AppCache
     ) -> CommandLedger.RolloutReport? {
-        // A scale does not always wait for the rollout.
-        if case .scale = kind { return nil }
         guard let desired = cache.apps[app], let command = cache.versions[app]?.command else { return nil }
         switch outcome {
         case .acknowledged(command): break
-        case .failed(let error) where error.outcome == .rolledBack || error.outcome == .paused: break
+        case .failed(let error) where error.outcome == .rolledBack || error.outcome == .stopped: break
         default: return nil
         }
         return CommandLedger.RolloutReport(desired, command: command)
@@ -129,8 +133,7 @@ extension ClusterSimulation {
         case .create(let app): command = .deploy(app)
         case .scale(let service, let replicas): command = .scale("\(app).\(service)", replicas: replicas)
         case .delete: command = .delete(app)
-        case .rollout(let change): command = .rollout(app, change)
-        case .rollback: command = try await apps.commands.rollbackCommand(for: app, to: "")
+        case .rollback: return try await apps.rollback(app, to: "") { _ in }
         case .restart:
             try await apps.restarts.restart(app) { _ in }
             return nil

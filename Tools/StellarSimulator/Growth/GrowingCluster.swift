@@ -196,10 +196,8 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         let others = checks.processes.filter { $0.id.app != app || !named.contains($0.id.service) }
         let nodes = Set(checks.singles(of: app).values)
         let old = model.apps[app]
-        // A deploy stays paused if a service was stopped while it waited for a node.
-        let interrupts = checks.apps(on: 0)[app]?.rollout != nil
         try send(command, to: anyNode()).get()
-        model.apply(command.change, to: app, interrupts: interrupts)
+        model.apply(command.change, to: app)
         try settle()
         try checks.checkUndisturbed(others)
         guard let old else {

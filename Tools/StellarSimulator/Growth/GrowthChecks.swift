@@ -166,16 +166,18 @@ struct GrowthChecks {
 
     /// Checks that the history of an app reports a deploy that lost a conflict.
     func checkLostDeployIsReported(of app: String) throws {
-        guard let store = cluster.lives[0]?.daemon?.store, let desired = apps(on: 0)[app] else { return }
-        // The nodes can agree on the winner before the loser's history has arrived.
-        let isReported = cluster.run(within: .seconds(60)) { !AppHistory(of: app, in: store).lost(in: desired).isEmpty }
+        guard let store = cluster.lives[0]?.daemon?.store else { return }
+        // The hosts can match the model before the winner or the loser's history has arrived.
+        let isReported = cluster.run(within: .seconds(60)) {
+            apps(on: 0)[app].map { !AppHistory(of: app, in: store).lost(in: $0).isEmpty } ?? true
+        }
         guard isReported else { throw Violation(text: "a deploy of \(app) was lost without an alert") }
     }
 
     /// Checks that an app that has survived its deletion reports that, and gets its history back.
     func checkLostRemovalIsReported(of app: String) throws {
         guard let store = cluster.lives[0]?.daemon?.store, let desired = apps(on: 0)[app] else { return }
-        guard !AppRemoval.lost(in: desired, store: store).isEmpty else {
+        guard cluster.run(within: .seconds(60), until: { !AppRemoval.lost(in: desired, store: store).isEmpty }) else {
             throw Violation(text: "the removal of \(app) was lost without an alert")
         }
         let hasHistory = cluster.run(within: .seconds(60)) {

@@ -46,7 +46,7 @@ struct GrowthCommands {
         case 4..<7: return Command(app: name, service: target, change: .stop(selected.subtracting(app.stopped)))
         case 7: return Command(app: name, service: service, change: .restart(service))
         case 8: return Command(app: name, change: .delete)
-        case 9..<12: if let previous = app.previous { return Command(app: name, change: .rollback(to: previous)) }
+        case 9..<12: if let previous = app.earlier.last { return Command(app: name, change: .rollback(to: previous)) }
         default: break
         }
         var file = app.file

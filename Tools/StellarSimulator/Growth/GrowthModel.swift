@@ -24,11 +24,13 @@ struct GrowthModel {
 
     struct App {
         var file: File
-        /// The file that a rollback returns to.
-        var previous: File?
+        /// The files that rollbacks return to, the next one last.
+        var earlier: [File] = []
         /// The counts that were set with `scale`, by service.
         var scaled: [String: Int] = [:]
         var stopped: Set<String> = []
+        /// What the app had before its latest deploy or rollback, in case that is cancelled or replaced.
+        var settled: (file: File, earlier: [File], scaled: [String: Int])?
 
         func replicas(of service: String) -> Int {
             stopped.contains(service) ? 0 : scaled[service] ?? file[service]?.replicas ?? 0
@@ -46,12 +48,11 @@ struct GrowthModel {
         case start(Set<String>)
         case restart(String)
 
-        /// If both sides of a partition redefine an app, the higher rank wins, and then the later command. Nil if it merges.
-        fileprivate var rank: Int? {
+        /// If both sides of a partition redefine an app, the later command wins. The other changes merge.
+        fileprivate var redefinesApp: Bool {
             switch self {
-            case .deploy, .delete: 1
-            case .rollback: 0
-            case .scale, .stop, .start, .restart: nil
+            case .deploy, .rollback, .delete: true
+            case .scale, .stop, .start, .restart: false
             }
         }
     }
@@ -74,18 +75,22 @@ struct GrowthModel {
             return
         }
         guard var app = apps.removeValue(forKey: name) else { return }
+        let settled = (interrupts ? app.settled : nil) ?? (app.file, app.earlier, app.scaled)
+        if change.redefinesApp { app.settled = settled }
         switch change {
         case .deploy(let file, let resized):
-            if !interrupts { app.previous = app.file }
+            app.earlier = settled.earlier + [settled.file]
             app.file = file
             for service in resized { app.scaled[service] = nil }
+        case .rollback where interrupts: (app.file, app.earlier, app.scaled) = settled
         case .rollback(var file):
             for (name, service) in app.file { file[name]?.replicas = service.replicas }
-            app.previous = interrupts ? nil : app.file
+            app.earlier = Array(app.earlier.dropLast())
             app.file = file
         case .delete: return
         case .scale(let service, let replicas, let starts):
             app.scaled[service] = replicas
+            app.settled?.scaled[service] = replicas
             if starts { app.stopped.remove(service) }
         case .stop(let services): app.stopped.formUnion(services)
         case .start(let services): app.stopped.subtract(services)
@@ -99,11 +104,8 @@ struct GrowthModel {
     /// - Returns: the commands that were lost.
     mutating func merge(_ entries: [Entry]) -> [Entry] {
         var winners: [String: Entry] = [:]
-        for entry in entries {
-            guard let rank = entry.change.rank, rank >= winners[entry.app]?.change.rank ?? 0 else { continue }
-            winners[entry.app] = entry
-        }
-        func isLost(_ entry: Entry) -> Bool { entry.change.rank != nil && winners[entry.app]?.side != entry.side }
+        for entry in entries where entry.change.redefinesApp { winners[entry.app] = entry }
+        func isLost(_ entry: Entry) -> Bool { entry.change.redefinesApp && winners[entry.app]?.side != entry.side }
         for entry in entries where !isLost(entry) { apply(entry.change, to: entry.app, interrupts: entry.interrupts) }
         return entries.filter(isLost)
     }

@@ -48,34 +48,37 @@ extension ClusterSimulation {
                 guard let node = desired.assignment[replica],
                     let message = daemon.store.get(NestedKey(node, replica), from: Tables.replicas)?.reason
                 else { continue }
-                var suggestions = Array(message.split(separator: "sctl volumes ").dropFirst())
+                var suggestions = Remedy.all(in: message).filter { $0.arguments.first == "volumes" }
                 guard !suggestions.isEmpty else { continue }
                 // If the last command was refused, its error may say what to do first.
                 if case .failed(let error) = ledger.commands.last(where: { $0.app == name })?.outcome {
-                    suggestions += error.message.split(separator: "sctl volumes ").dropFirst()
-                    if error.message.contains("sctl rollback") { suggestions.append("rollout undo") }
+                    suggestions += Remedy.all(in: error.message).filter { $0.arguments.first == "volumes" }
                 }
                 let choice = suggestions[Int(draw() % UInt64(suggestions.count))]
-                guard let kind = command(suggestedBy: choice) else { continue }
+                let kind = CommandLedger.Command.Kind(choice) { self.node(Int(draw() % UInt64(count))).id }
+                guard let kind else { continue }
                 give(kind, about: name, on: Int(draw() % UInt64(count)))
                 break
             }
         }
     }
+}
 
-    /// Parses text such as `promote shop.data --node n1. Or…`.
-    private func command(suggestedBy text: Substring) -> CommandLedger.Command.Kind? {
-        let words = text.split(separator: " ").prefix(4).map { String($0.hasSuffix(".") ? $0.dropLast() : $0) }
-        guard words.count >= 2 else { return nil }
+extension CommandLedger.Command.Kind {
+    /// Reads a remedy that changes a volume. `anyNode` fills in the placeholder `NODE`.
+    init?(_ remedy: Remedy, anyNode: () -> String) {
+        let words = Array(remedy.arguments.dropFirst().prefix(4))
+        guard remedy.arguments.first == "volumes", words.count >= 2 else { return nil }
         var node = words.count == 4 && words[2].hasPrefix("--") ? words[3] : nil
-        if node == "NODE" { node = self.node(Int(draw() % UInt64(count))).id }
+        if node == "NODE" { node = anyNode() }
         switch words[0] {
-        case "promote": return .volume(.promote(words[1], node: node))
-        case "reset": return .volume(.reset(words[1], node: node))
-        case "delete": return .volume(.delete(words[1], node: node))
-        case "rollout": return .rollout(.undo)
-        case "undelete": return .volume(.undelete(words[1]))
-        case "move": return node.map { .move(words[1], to: $0) }
+        case "promote": self = .volume(.promote(words[1], node: node))
+        case "reset": self = .volume(.reset(words[1], node: node))
+        case "delete": self = .volume(.delete(words[1], node: node))
+        case "undelete": self = .volume(.undelete(words[1]))
+        case "move":
+            guard let node else { return nil }
+            self = .move(words[1], to: node)
         default: return nil
         }
     }

@@ -26,8 +26,6 @@ package final class TestHost {
     package private(set) var daemon: BackgroundProcess?
     /// Additional `stellar server` flags for the next ``start()``. If a flag is repeated, the last value wins.
     package var flags: [String] = []
-    /// Additional options for every `sctl` call, such as TLS options.
-    package var clientOptions: [String] = []
 
     /// The daemon's startup timeout, long enough for a debug build on a busy two-core machine.
     package static let startLimit = Duration.seconds(180)
@@ -159,13 +157,13 @@ package final class TestHost {
 
     /// Runs `sctl`, which may fail.
     package func run(_ arguments: String...) async throws -> ChildProcess.Result {
-        try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", address] + clientOptions + arguments)
+        try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", address] + arguments)
     }
 
     /// Runs `sctl`, which must succeed, and returns its standard output.
     @discardableResult
     package func sctl(_ arguments: String...) async throws -> String {
-        try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", address] + clientOptions + arguments)
+        try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", address] + arguments)
     }
 
     /// Writes a file in the host's directory, and returns its path.

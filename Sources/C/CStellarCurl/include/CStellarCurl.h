@@ -3,6 +3,9 @@
 // libcurl, loaded when it is needed (CStellarCurl.c). It sets options and reads results through variadic functions, which Swift
 // cannot call: each shape of argument in use has a function here, with its name prefixed.
 
+#if !__has_include(<curl/curl.h>)
+#error "libcurl's headers are missing; run: apt-get install libcurl4-openssl-dev"
+#endif
 #include <curl/curl.h>
 
 /// Loads libcurl, unless it is loaded. NULL, or why it cannot be had: a text that stays where it is.

@@ -33,8 +33,6 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
     ///
     /// In a pattern, `*` matches any sequence of characters. Only the view and deploy roles can be limited.
     public var apps: [String] = []
-    /// The hosts, networks and ports granted to a limited login. Version 0.4.0 refuses a login that has any.
-    package var shared = SharedGrant()
 
     /// Creates an identity that is not limited to specific apps.
     public init(cluster: String, role: AccessRole, name: String) {
@@ -56,17 +54,13 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
         else { return nil }
         self.init(cluster: String(parts[0]), role: role, name: name)
         guard parts.count > 3 else { return }
-        let limits = parts.dropFirst(3).compactMap(Self.decode)
-        apps = Array(limits.prefix(while: Self.isPattern))
-        guard limits.count == parts.count - 3, !apps.isEmpty, !role.includes(.admin),
-            let shared = SharedGrant(entries: Array(limits.dropFirst(apps.count)))
-        else { return nil }
-        self.shared = shared
+        apps = parts.dropFirst(3).compactMap(Self.decode).filter(Self.isPattern)
+        guard apps.count == parts.count - 3, !role.includes(.admin) else { return nil }
     }
 
     /// The identity as a URI, such as `stellar://CLUSTER/deploy/ci`. The name and the app patterns are percent-encoded.
     public var uri: String {
-        Self.prefix(cluster: cluster, role) + ([name] + apps + shared.entries).map(Self.encode).joined(separator: "/")
+        Self.prefix(cluster: cluster, role) + ([name] + apps).map(Self.encode).joined(separator: "/")
     }
 
     /// Returns whether `text` is a valid pattern for ``apps``.

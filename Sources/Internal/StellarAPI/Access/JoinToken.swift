@@ -1,7 +1,7 @@
 import StellarPlatform
 package import StellarRPC
 
-/// A token that admits a node without manual approval, or grants a login. Its format is `stl1-` and 57 characters.
+/// A token that admits a node without manual approval. Its format is `stl1-` and 57 characters.
 ///
 /// The token pins the fingerprint of the cluster's CA, so a joining node never sends the secret to another cluster.
 package struct JoinToken: Sendable, Hashable {
@@ -11,7 +11,7 @@ package struct JoinToken: Sendable, Hashable {
     /// The first bytes of `CertificateAuthority.fingerprint`.
     private var pin: [UInt8]
 
-    package static let mark = "stl1-"
+    private static let mark = "stl1-"
     /// The sizes are 40, 120 and 120 bits, so that each part is a whole number of Base32 characters.
     private static let (idBytes, secretBytes, pinBytes) = (5, 15, 15)
 
@@ -50,9 +50,6 @@ package struct JoinToken: Sendable, Hashable {
     /// The hash that is stored in place of the secret. It covers the CA pin, so a client cannot edit the pin to keep
     /// using the token after the CA is replaced.
     package var hash: [UInt8] { Digest.sha256(secret + pin) }
-
-    /// The stored hash of a login token. It differs from ``hash``, so that a login token cannot be used to join a node.
-    package var loginHash: [UInt8] { Digest.sha256(hash) }
 
     /// Returns whether the token was issued for the given CA.
     package func isFor(_ authority: CertificateAuthority) -> Bool { authority.fingerprint.starts(with: pin) }

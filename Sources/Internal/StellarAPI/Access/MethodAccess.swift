@@ -26,26 +26,23 @@ public enum MethodAccess: Sendable, Hashable {
         return table
     }()
 
-    private static let open = [
-        StellarMethods.Access.authority, StellarMethods.Access.join, StellarMethods.Access.login,
-    ]
+    private static let open = [StellarMethods.Access.authority, StellarMethods.Access.join]
 
     private static let view: [RPCMethod] = {
         typealias Methods = StellarMethods
         return [
-            Methods.Application.info, Methods.Application.list, Methods.Application.get, Methods.Application.history,
+            Methods.Application.list, Methods.Application.get, Methods.Application.history,
             Methods.Application.why, Methods.Jobs.list, Methods.Jobs.logs, Methods.Secrets.list,
             Methods.Images.list, Methods.Images.platforms, Methods.Images.logins,
-            Methods.Cluster.info, Methods.Cluster.containers, Methods.Cluster.images, Methods.Cluster.nodes,
+            Methods.Cluster.nodes,
             Methods.Cluster.health, Methods.Cluster.peers, Methods.Cluster.roundTrips, Methods.Cluster.status,
             Methods.Cluster.converge, Methods.Cluster.quarantine,
-            Methods.Node.info, Methods.Node.containers, Methods.Node.container, Methods.Node.images,
-            Methods.Nameserver.info, Methods.Nameserver.lookup, Methods.Nameserver.list, Methods.Nameserver.ask,
-            Methods.Network.info, Methods.Network.getSubnet, Methods.Network.subnets, Methods.Network.getIP,
-            Methods.Network.routes, Methods.Network.overview, Methods.Network.ports,
-            Methods.Proxy.info, Methods.Proxy.backends, Methods.Proxy.certificates, Methods.Proxy.status,
+            Methods.Nameserver.lookup, Methods.Nameserver.list, Methods.Nameserver.ask,
+            Methods.Network.getSubnet, Methods.Network.getIP,
+            Methods.Network.overview, Methods.Network.ports,
+            Methods.Proxy.backends, Methods.Proxy.certificates, Methods.Proxy.status,
             Methods.Proxy.logs,
-            Methods.Health.info, Methods.Health.health, Methods.Version.version, Methods.Datastore.info,
+            Methods.Health.health, Methods.Version.version,
             Methods.Replicas.logs, Methods.Replicas.events, Methods.Replicas.usage, Methods.Access.credentials,
             Methods.Volumes.list, Methods.Access.addresses,
             Methods.Monitor.metrics, Methods.Monitor.history, Methods.Monitor.risks, Methods.Monitor.alerts,
@@ -59,9 +56,9 @@ public enum MethodAccess: Sendable, Hashable {
     private static let deploy: [RPCMethod] = {
         typealias Methods = StellarMethods
         return [
-            Methods.Application.create, Methods.Application.createStream, Methods.Application.delete,
-            Methods.Application.deleteStream, Methods.Application.restart, Methods.Application.restartStream,
-            Methods.Application.rolloutStream, Methods.Application.scaleStream, Methods.Application.stopStream,
+            Methods.Application.createStream,
+            Methods.Application.deleteStream, Methods.Application.restartStream,
+            Methods.Application.scaleStream, Methods.Application.stopStream,
             Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward, Methods.Jobs.start,
             Methods.Secrets.set, Methods.Secrets.delete, Methods.Images.push, Methods.Images.versions,
@@ -70,7 +67,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Volumes.move,
             Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,
             Methods.Volumes.reset,
-            Methods.Node.pullImage, Methods.Scheduler.schedule,
+            Methods.Images.pull,
         ]
     }()
 
@@ -82,22 +79,15 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Access.removeNode, Methods.Access.changeGossipKey, Methods.Access.changeAuthority,
             Methods.Application.rebalance,
             Methods.Backups.setup, Methods.Backups.run, Methods.Backups.list, Methods.Backups.verify,
-            Methods.Backups.restore, Methods.Backups.planRestore, Methods.Backups.applyRestore,
+            Methods.Backups.restore, Methods.Backups.planRestore,
             Methods.Cluster.evict, Methods.Cluster.forget, Methods.Cluster.changeQuarantine,
             Methods.Cluster.schedule, Methods.Cluster.label, Methods.Cluster.checkRemoval,
-            Methods.Datastore.acquireLock, Methods.Datastore.releaseLock, Methods.Datastore.createBucket,
-            Methods.Datastore.set, Methods.Datastore.get, Methods.Datastore.search, Methods.Datastore.delete,
-            Methods.Datastore.backup, Methods.Datastore.restore, Methods.Datastore.sync, Methods.Datastore.peerSync,
             Methods.Images.delete, Methods.Images.prune, Methods.Images.login, Methods.Images.logout,
             Methods.Monitor.addReceiver, Methods.Monitor.deleteReceiver, Methods.Monitor.testReceiver,
             Methods.Dashboard.publish, Methods.Backups.restoreCluster, Methods.Backups.reinstate,
             Methods.Nameserver.create, Methods.Nameserver.delete,
-            Methods.Network.allocateSubnet, Methods.Network.deallocateSubnet, Methods.Network.configure,
-            Methods.Network.allocateIP, Methods.Network.releaseIP, Methods.Network.addRoute,
-            Methods.Network.deleteRoute,
-            Methods.Node.setupContainerNetwork, Methods.Node.createContainer, Methods.Node.deleteContainer,
-            Methods.Node.restartContainer, Methods.Node.deleteImage,
-            Methods.Proxy.reload, Methods.Proxy.config, Methods.Proxy.setCertificate,
+            Methods.Network.allocateIP, Methods.Network.releaseIP,
+            Methods.Proxy.config, Methods.Proxy.setCertificate,
             // The trash protects against the mistakes of deployers.
             Methods.Volumes.purge,
             // The archive is unpacked as root on the host.

@@ -1,4 +1,3 @@
-public import StellarPlatform
 import StellarRPC
 public import StellarRPCProtobuf
 import SwiftProtobuf
@@ -23,21 +22,13 @@ extension APIClient.Access {
         try await changeWindow(.with { $0.length = Google_Protobuf_Duration(clamping: length) })
     }
 
-    /// Creates a token that admits nodes or, if `login` is set, grants a login.
-    public func createToken(
-        lifetime: Duration?,
-        uses: Int,
-        login: AccessGrantRequest? = nil
-    ) async throws -> AccessCreateTokenResponse {
+    /// Creates a token that admits nodes.
+    public func createToken(lifetime: Duration?, uses: Int) async throws -> AccessCreateTokenResponse {
         var request = AccessCreateTokenRequest()
         if let lifetime { request.lifetime = Google_Protobuf_Duration(clamping: lifetime) }
-        if let login { request.login = login }
         request.uses = UInt32(clamping: uses)
         return try await createToken(request)
     }
-
-    /// Exchanges one use of a token for a login.
-    public func login(token: String) async throws -> AccessGrantResponse { try await login(.with { $0.token = token }) }
 
     /// Deletes a token.
     public func revokeToken(_ id: String) async throws { try await revokeToken(.with { $0.id = id }) }
@@ -58,9 +49,6 @@ extension APIClient.Application {
         try await createStream(request, progress)
     }
 
-    /// Deletes an `app`, `app.service` or `app.service.replica`.
-    public func delete(_ name: String) async throws { try await delete(.with { $0.name = name }) }
-
     /// Deletes an `app`, `app.service` or `app.service.replica`, and reports progress.
     public func delete(_ name: String, progress: Progress) async throws {
         try await deleteStream(.with { $0.name = name }, progress)
@@ -76,17 +64,9 @@ extension APIClient.Application {
         try await startStream(.with { $0.name = name }, progress)
     }
 
-    /// Restarts an `app`, `app.service` or `app.service.replica`.
-    public func restart(_ name: String) async throws { try await restart(.with { $0.name = name }) }
-
     /// Restarts an `app`, `app.service` or `app.service.replica`, and reports progress.
     public func restart(_ name: String, progress: Progress) async throws {
         try await restartStream(.with { $0.name = name }, progress)
-    }
-
-    /// Pauses, resumes or undoes an app's rollout. A pause returns at once; the others return when the rollout ends.
-    public func rollout(_ name: String, _ change: ApplicationRolloutRequest.Change, progress: Progress) async throws {
-        try await rolloutStream(.with { ($0.name, $0.change) = (name, change) }, progress)
     }
 
     /// Lists all apps, sorted by name. Each has one `RuntimeService` per replica.
@@ -109,11 +89,6 @@ extension APIClient.Application {
 }
 
 extension APIClient.Cluster {
-    /// Lists the containers on all reachable nodes that match any of the containerd filters, or all without filters.
-    public func containers(filters: [String] = []) async throws -> ClusterContainersResponse {
-        try await containers(.with { $0.filters = filters })
-    }
-
     /// Lists the called node, then its peers.
     public func nodes() async throws -> [ClusterNode] { try await nodes(.init()).nodes }
 
@@ -136,10 +111,8 @@ extension APIClient.Cluster {
     /// Returns the state of the replicated store on each node.
     public func status() async throws -> [ClusterNodeStatus] { try await status(.init()).nodes }
 
-    /// Waits until all live nodes have the called node's writes, or until `limit`. Returns an entry per other node.
-    public func converge(within limit: Duration) async throws -> [ClusterConvergence] {
-        try await converge(.with { $0.limit = Google_Protobuf_Duration(clamping: limit) }).nodes
-    }
+    /// Waits briefly until all live nodes have the called node's writes, and returns the other nodes that do.
+    public func converge() async throws -> [String] { try await converge(.init()).nodes }
 
     /// Sets whether a node accepts replicas. With `.none`, only reports the node's replicas.
     public func schedule(
@@ -148,37 +121,6 @@ extension APIClient.Cluster {
     ) async throws -> ClusterScheduleResponse {
         try await schedule(.with { ($0.node, $0.change) = (node, change) })
     }
-}
-
-extension APIClient.Datastore {
-    /// Creates a bucket, unless it exists.
-    public func createBucket(_ bucket: String) async throws { try await createBucket(.with { $0.bucket = bucket }) }
-
-    /// Sets a key, and creates its bucket if needed. With `sync`, waits a few seconds for all live nodes to have it.
-    public func set(_ bucket: String, _ key: String, _ value: Data, sync: Bool = false) async throws {
-        try await set(.with { ($0.bucket, $0.key, $0.value, $0.sync) = (bucket, key, value, sync) })
-    }
-
-    /// Returns the value of a key, which is empty if the key does not exist. A missing bucket is a `notFound` error.
-    public func get(_ bucket: String, _ key: String) async throws -> Data {
-        try await get(.with { ($0.bucket, $0.key) = (bucket, key) }).data.value
-    }
-
-    /// Lists the keys with a prefix and their values, in byte order.
-    public func search(_ bucket: String, prefix: String = "") async throws -> [DatastoreKeyValue] {
-        try await search(.with { ($0.bucket, $0.prefix) = (bucket, prefix) }).data
-    }
-
-    /// Deletes a key on all nodes, if it exists.
-    public func delete(_ bucket: String, _ key: String, sync: Bool = false) async throws {
-        try await delete(.with { ($0.bucket, $0.key, $0.sync) = (bucket, key, sync) })
-    }
-
-    /// Returns a backup of the whole store.
-    public func backup() async throws -> Data { try await backup(.init()).data }
-
-    /// Restores the store from a backup.
-    public func restore(_ data: Data) async throws { try await restore(.with { $0.data = data }) }
 }
 
 extension APIClient.Health {
@@ -212,21 +154,8 @@ extension APIClient.Nameserver {
 }
 
 extension APIClient.Network {
-    /// Returns a node's subnet in CIDR notation, and claims one if the node has none.
-    public func allocateSubnet(node: String) async throws -> String {
-        try await allocateSubnet(.with { $0.node = node }).subnetCidr
-    }
-
     /// Returns a node's subnet in CIDR notation, or an empty string.
     public func subnet(node: String) async throws -> String { try await getSubnet(.with { $0.node = node }).subnetCidr }
-
-    /// Releases a node's subnet.
-    public func deallocateSubnet(_ cidr: String, node: String) async throws {
-        try await deallocateSubnet(.with { ($0.subnetCidr, $0.node) = (cidr, node) })
-    }
-
-    /// Lists the subnets of the cluster's network.
-    public func subnets() async throws -> [NetworkSubnet] { try await subnets(.init()).subnets }
 
     /// Allocates a container's IPv4 address. The same node and id always get the same address.
     public func allocateIP(id: String, subnet: String, node: String) async throws -> String {
@@ -243,52 +172,8 @@ extension APIClient.Network {
         try await releaseIP(.with { ($0.id, $0.node) = (id, node) })
     }
 
-    /// Adds or replaces the route to a subnet.
-    public func addRoute(_ cidr: String, target: String) async throws {
-        try await addRoute(.with { ($0.cidr, $0.target) = (cidr, target) })
-    }
-
-    /// Removes the route to a subnet.
-    public func deleteRoute(_ cidr: String) async throws { try await deleteRoute(.with { $0.cidr = cidr }) }
-
     /// Lists the published ports of all apps.
     public func ports() async throws -> [NetworkServicePort] { try await ports(.init()).ports }
-
-    /// Lists all routes.
-    public func routes() async throws -> [NetworkRoute] { try await routes(.init()).routes }
-}
-
-extension APIClient.Node {
-    /// Lists the called node's containers that match any of the containerd filters, or all without filters.
-    public func containers(filters: [String] = []) async throws -> [RuntimeContainer] {
-        try await containers(.with { $0.filters = filters }).containers
-    }
-
-    /// Returns the container with this id.
-    public func container(_ id: String) async throws -> RuntimeContainer {
-        try await container(.with { $0.id = id }).container
-    }
-
-    /// Lists the called node's images.
-    public func images() async throws -> [RuntimeImage] { try await images(.init()).images }
-
-    /// Stops a container, and deletes it with its files and addresses.
-    public func deleteContainer(_ id: String) async throws { try await deleteContainer(.with { $0.id = id }) }
-
-    /// Restarts a container.
-    public func restartContainer(_ id: String) async throws { try await restartContainer(.with { $0.id = id }) }
-
-    /// Pulls and unpacks an image. An empty `snapshotter` means the daemon's default.
-    public func pullImage(
-        _ reference: String,
-        snapshotter: String = "",
-        progress: (RuntimePullProgress) async throws -> Void
-    ) async throws {
-        try await pullImage(.with { ($0.image, $0.snapshotter) = (reference, snapshotter) }, progress)
-    }
-
-    /// Removes an image's name. containerd deletes the content when nothing else uses it.
-    public func deleteImage(_ reference: String) async throws { try await deleteImage(.with { $0.id = reference }) }
 }
 
 extension APIClient.PeerNode {
@@ -303,10 +188,6 @@ extension APIClient.PeerNode {
 
     package func health(_ detail: ClusterHealthRequest.Detail) async throws -> HealthNodeHealth {
         try await health(.with { $0.detail = detail }).health
-    }
-
-    package func containers(filters: [String]) async throws -> [RuntimeContainer] {
-        try await containers(.with { $0.filters = filters }).containers
     }
 }
 
@@ -362,13 +243,6 @@ extension APIClient.Replicas {
             try await call.send(.with { $0.start = start })
             return try await body(call)
         }
-    }
-}
-
-extension APIClient.Scheduler {
-    /// Returns a node for each replica. A node can occur several times.
-    public func schedule(_ service: RuntimeService, on nodes: [ClusterNode]) async throws -> [ClusterNode] {
-        try await schedule(.with { ($0.service, $0.availableNodes) = (service, nodes) }).nodes
     }
 }
 

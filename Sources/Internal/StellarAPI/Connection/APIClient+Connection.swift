@@ -14,7 +14,8 @@ extension APIClient {
     ///
     /// A saved context learns the cluster's current addresses while `body` runs.
     ///
-    /// On a node, a plaintext endpoint with that node's address uses the daemon's Unix socket if this user may open it.
+    /// On a node, that node's own address leads to the daemon's Unix socket if this user may open it. For the address of another
+    /// node, root uses the local node's certificate.
     ///
     /// - Parameters:
     ///   - endpoint: The cluster to connect to.

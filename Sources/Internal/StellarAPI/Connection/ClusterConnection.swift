@@ -81,16 +81,21 @@ package actor ClusterConnection {
     ) async throws -> Result {
         let session = try await session()
         defer { withExtendedLifetime(session) {} }
+        var options = options
+        if session.node.localNode != nil { options.metadata.add(NodeCertificate.rootHeader, "1") }
         do {
             let result = try await body(APIClient(session.node.rpc, options: options))
             await noteSuccess(of: session)
             return result
         } catch let error as RPCError where error.mayBeNodeFailure {
             await distrust()
-            guard let tunnel = session.node.tunnel, error.message.contains(tunnel.socket) else { throw error }
+            guard let tunnel = session.node.tunnel, error.connection != nil else { throw error }
             throw tunnel.host.noResponse
         }
     }
+
+    /// The name of this machine's node, if the connection is open and uses that node's certificate.
+    package var localNode: String? { current?.node.localNode }
 
     private func noteSuccess(of session: Session) {
         if current === session { lastUse = .now }
@@ -124,7 +129,7 @@ package actor ClusterConnection {
 
     private func open() async throws -> Session {
         defer { opening = nil }
-        var endpoint = try await dialer.addingLogin(to: endpoint)
+        var endpoint = try await dialer.addingCredentials(to: endpoint)
         if let refreshedListing { endpoint.add(refreshedListing) }
         if let addresses = await listing?.value { endpoint.add(addresses) }
         let node = try await dialer.connect(to: endpoint)

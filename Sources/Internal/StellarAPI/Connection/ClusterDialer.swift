@@ -9,6 +9,8 @@ import SwiftProtobuf
 struct NodeConnection: Sendable {
     var rpc: RPCClient
     var tunnel: SSHTunnel?
+    /// The name of this machine's node, if the connection uses that node's certificate.
+    var localNode: String?
     /// The node's list of addresses, if it was requested while connecting.
     var listing: AccessAddressesResponse?
 
@@ -62,47 +64,57 @@ struct ClusterDialer: Sendable {
     var eventLoopGroup: any EventLoopGroup
     var logger: Logger
 
-    /// Adds the credentials of a saved context to a bare address, if the node there belongs to that context's cluster.
+    /// Finds the way to a bare TCP address: one that this machine already knows, or else the certificate of a local node of
+    /// the cluster that responds there, or else a saved context of that cluster.
     ///
-    /// The node's answer is not trusted. It only selects the context, which then verifies the node as usual.
-    func addingLogin(to endpoint: StellarEndpoint) async throws -> StellarEndpoint {
-        guard endpoint.looksForLogin, SocketLink.socket(for: endpoint.address) == nil else { return endpoint }
-        let contexts = SavedContext.all().filter { !$0.cluster.isEmpty }
-        guard !contexts.isEmpty else { return endpoint }
-        let probe = connection(to: endpoint.address, tls: nil)
-        var cluster = ""
+    /// The node's answer is not trusted. It only selects the credentials, which then verify the node as usual.
+    func addingCredentials(to endpoint: StellarEndpoint) async throws -> StellarEndpoint {
+        let endpoint = try endpoint.addingKnownCredentials()
+        guard endpoint.needsCredentials else { return endpoint }
+        let probe = connection(to: endpoint.address, tls: .init(skipVerification: true))
+        let cluster: String
         do {
             cluster = try await probe.access.authority().cluster
-        } catch let error as RPCError where error.code != .unavailable {
-            // The cluster is not secured.
+            await probe.close()
+        } catch {
+            await probe.close()
+            throw error
         }
-        await probe.close()
-        let matches = contexts.filter { $0.cluster == cluster }
+        let nodes = NodeCertificate.local()
+        if let node = nodes.first(where: { $0.owner.cluster == cluster }) { return endpoint.with(node) }
+        let matches = SavedContext.all().filter { !cluster.isEmpty && $0.cluster == cluster }
         let current = matches.first { $0.name == SavedContext.currentName }
-        guard let context = current ?? matches.first(where: \.isLogin) ?? matches.first else {
-            // Otherwise anyone on the path could deny being the cluster, and receive a deploy's secrets in plaintext.
-            guard let secured = contexts.first(where: { $0.name == SavedContext.currentName }),
-                !Self.isLocal(endpoint.address)
-            else { return endpoint }
-            throw StellarError(
-                .unauthenticated,
-                "you are not logged in to this cluster: \(endpoint) is not a node of the context \(secured.name). Run "
-                    + "sctl login, or for a cluster that is not secured: sctl context add NAME \(endpoint)"
-            )
+        if let context = current ?? matches.first(where: \.isLogin) ?? matches.first {
+            return try context.endpoint().limited(to: endpoint.address)
         }
-        return try context.endpoint().limited(to: endpoint.address)
+        throw Self.notLoggedIn(at: endpoint, localNode: nodes.first?.owner.name)
     }
 
-    private static func isLocal(_ address: RPCAddress) -> Bool {
-        guard case .tcp(let host, _) = address else { return true }
-        return ["127.0.0.1", "::1", "localhost"].contains(host)
+    /// - Parameter localNode: The name of this machine's node, if this user can read its certificate.
+    private static func notLoggedIn(at endpoint: StellarEndpoint, localNode: String?) -> RPCError {
+        let login =
+            "run \(Remedy("login")) with a login file from that cluster (\(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE")))"
+        let advice =
+            if let localNode {
+                "\(endpoint) belongs to another cluster than this machine (\(localNode)). Leave out the address, or \(login)"
+            } else if geteuid() != 0, NodeInstallation.exists || !SocketLink.identityDirectories().isEmpty {
+                "if \(endpoint) is in the same cluster as this node, run the command with sudo. Otherwise, \(login)"
+            } else if NodeInstallation.exists {
+                "this machine has not joined a cluster yet. If its daemon is waiting for approval, run \(Remedy("cluster", "admit")) "
+                    + "on another node. Otherwise, \(login)"
+            } else {
+                "to use \(endpoint), \(login)"
+            }
+        return RPCError(.unauthenticated, "you are not logged in to this cluster: \(advice)")
     }
 
+    /// - Parameter endpoint: A result of ``addingCredentials(to:)``.
     func connect(to endpoint: StellarEndpoint) async throws -> NodeConnection {
         if let first = endpoint.ssh { return try await connect(through: [first] + endpoint.otherHosts, to: endpoint) }
-        guard endpoint.isOfLogin, !endpoint.isChosenNode else {
-            let socket = endpoint.tls == nil ? SocketLink.socket(for: endpoint.address) : nil
-            return connection(to: socket ?? endpoint.address, tls: endpoint.tls)
+        if endpoint.isChosenNode {
+            var node = connection(to: endpoint.address, tls: endpoint.tls)
+            node.localNode = endpoint.localNode
+            return node
         }
         let addresses = endpoint.addresses
         do {
@@ -182,8 +194,6 @@ struct ClusterDialer: Sendable {
         // A tunnel accepts the connection even if the daemon is down, so only a call can tell.
         do {
             node.listing = try await node.access.addresses()
-        } catch let error as RPCError where error.code == .unimplemented {
-            // The original Stellar has no cluster ID.
         } catch {
             await node.close()
             throw host.noResponse
@@ -192,7 +202,7 @@ struct ClusterDialer: Sendable {
         await node.close()
         throw StellarError(
             .unavailable,
-            "\(host) now belongs to another cluster (to use that one, run: sctl context add \(name) \(host))"
+            "\(host) now belongs to another cluster (to use that one, run: \(Remedy("context", "add", name, host)))"
         )
     }
 

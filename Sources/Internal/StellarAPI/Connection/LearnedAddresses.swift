@@ -9,7 +9,7 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
     /// More than a cluster can have. It bounds the size of the file.
     private static let maximumNodes = 1000
 
-    /// The cluster's ID. It is empty before the first connection, and for a cluster that is not secured.
+    /// The cluster's ID. It is empty before the first connection.
     var cluster = ""
     var isRehearsal = false
     /// The API or SSH address that worked last.
@@ -38,8 +38,7 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
         let nodes = response.nodes.filter { $0.name.utf8.count < 256 }.prefix(Self.maximumNodes)
         members = nodes.map(\.name).sorted()
         ssh = [:]
-        // Anyone can write to a cluster that is not secured.
-        for node in nodes where !cluster.isEmpty { ssh[node.name] = SSHHost(untrusted: node.ssh)?.description }
+        for node in nodes { ssh[node.name] = SSHHost(untrusted: node.ssh)?.description }
     }
 
     /// The addresses to try, in order. Addresses learned from the cluster replace the ones in the login file.
@@ -74,7 +73,7 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
     /// The SSH addresses to tell the cluster: the ones that the user has just given, and the ones that it lacks.
     func addressesToShare(own: [String: SSHHost]) -> [String: String] {
         own.filter { ssh[$0.key] == nil }.mapValues(\.description).merging(unshared) { $1 }.filter {
-            !cluster.isEmpty && members.contains($0.key) && SSHHost(untrusted: $0.value) != nil
+            members.contains($0.key) && SSHHost(untrusted: $0.value) != nil
         }
     }
 

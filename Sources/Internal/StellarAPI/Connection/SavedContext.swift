@@ -139,7 +139,7 @@ package struct SavedContext: Sendable {
     package static func named(_ name: String) throws(StellarError) -> SavedContext {
         try check(name)
         guard let folder, let context = read("\(folder)/contexts/\(name)", name: name) else {
-            throw StellarError(.notFound, "there is no context \(name) (see: sctl context list)")
+            throw StellarError(.notFound, "there is no context \(name) (see: \(Remedy("context", "list")))")
         }
         return context
     }
@@ -183,7 +183,7 @@ package struct SavedContext: Sendable {
     }
 
     package static func save(_ name: String, address: String) throws(StellarError) {
-        _ = try StellarEndpoint(address)
+        _ = try StellarEndpoint.ofContext(at: address)
         try save(name, Array("\(header)\n\(mark)\(address)\n".utf8))
     }
 

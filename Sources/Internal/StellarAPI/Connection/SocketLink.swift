@@ -6,32 +6,49 @@ import StellarRPC
 ///
 /// TCP needs a login, so a client on the node uses the link to reach the same daemon without one. The daemon cannot simply be
 /// asked for its socket: the answer could come through a forwarded port, and name the socket of another cluster.
+///
+/// A second link leads to the daemon's ``NodeCertificate``, with which root reaches the other nodes.
 package enum SocketLink {
     /// Only root on the host can create files here.
     private static let directory = "/run"
     private static let name = "stellar-api"
 
-    /// The start of a link's name, which ends with the host. An address is unique only within a network namespace.
-    private static func prefix(port: Int) -> String {
+    /// The start of the names of all links in this network namespace. An address is unique only within a namespace.
+    private static var namespacePrefix: String {
         var namespace = stat()
         _ = stat("/proc/self/ns/net", &namespace)
-        return "\(name).\(namespace.st_ino).\(port)."
+        return "\(name).\(namespace.st_ino)."
     }
+
+    /// The start of a link's name, which ends with the host.
+    private static func prefix(port: Int) -> String { "\(namespacePrefix)\(port)." }
+
+    private static var identityPrefix: String { "\(namespacePrefix)pki." }
 
     private static func names(startingWith prefix: String) -> [String] {
         ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []).filter { $0.hasPrefix(prefix) }
     }
 
-    /// Creates the link for an address that the caller has bound, and returns its path.
-    package static func create(host: String, port: Int, to socket: String) throws -> String {
-        let link = "\(directory)/\(prefix(port: port))\(host)"
+    /// Creates the links of a daemon that has bound an address, and returns their paths.
+    package static func create(host: String, port: Int, socket: String, identity: String) throws -> [String] {
+        let links = [
+            "\(directory)/\(prefix(port: port))\(host)": socket,
+            "\(directory)/\(identityPrefix)\(port).\(host)": identity,
+        ]
         // Killed daemons leave their links behind.
         for old in names(startingWith: "\(name).").map({ "\(directory)/\($0)" }) {
             let target = try? FileManager.default.destinationOfSymbolicLink(atPath: old)
-            if old == link || target == socket || access(old, F_OK) != 0 { unlink(old) }
+            if links[old] != nil || target == socket || target == identity || access(old, F_OK) != 0 { unlink(old) }
         }
-        try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: socket)
-        return link
+        for (link, target) in links {
+            try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
+        }
+        return Array(links.keys)
+    }
+
+    /// The links to the certificate directories of the daemons on this host. Only root can open those directories.
+    static func identityDirectories() -> [String] {
+        names(startingWith: identityPrefix).sorted().map { "\(directory)/\($0)" }
     }
 
     /// Replaces the links for the addresses that a NAT forwards to `host`.

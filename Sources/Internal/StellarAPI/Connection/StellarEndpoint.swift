@@ -5,7 +5,7 @@ package import StellarRPC
 /// The addresses and TLS settings for connecting to a cluster.
 ///
 /// Use ``standard()`` to connect to the same cluster as `sctl`, ``context(_:)`` for a saved context, or
-/// ``init(_:tls:)`` for a specific daemon.
+/// ``init(_:)`` for a specific daemon.
 public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// The address of a local daemon with the default configuration.
     package static let defaultAddress = "127.0.0.1:9000"
@@ -19,8 +19,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     package private(set) var address: RPCAddress
     /// Other nodes of the same cluster, to try if ``address`` is unreachable.
     private(set) var others: [RPCAddress] = []
-    /// The TLS configuration, or `nil` for plaintext.
-    package let tls: RPCTLSConfiguration.Client?
+    /// The credentials for a TCP address. If they are nil, ``ClusterDialer`` looks for some. A socket needs none.
+    package private(set) var tls: RPCTLSConfiguration.Client?
 
     /// The SSH host to tunnel through, if any. ``address`` is then a socket on that host.
     package private(set) var ssh: SSHHost?
@@ -35,8 +35,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     private(set) var isRehearsal: Bool?
     /// Whether the user asked for this particular node.
     private(set) var isChosenNode = true
-    /// Whether to use the credentials of the saved context whose cluster responds at ``address``.
-    private(set) var looksForLogin = false
+    /// The name of this machine's node, if ``tls`` has that node's certificate.
+    private(set) var localNode: String?
 
     /// All API addresses to try, in order.
     package var addresses: [RPCAddress] { [address] + others }
@@ -49,13 +49,13 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
 
     /// Creates an endpoint for a single daemon.
     ///
-    /// - Parameters:
-    ///   - text: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`. The default port for
-    ///     `HOST` is 9000.
-    ///   - tls: The TLS settings. The default is plaintext.
-    /// - Throws: `StellarError` with the code `invalid` if the address is malformed, or if `tls` has only one
-    ///   of the client certificate and its key.
-    public init(_ text: String, tls: ClientTLS = ClientTLS()) throws(StellarError) {
+    /// For `HOST`, the credentials come from a saved context of the cluster that responds there. Root on one of that cluster's
+    /// nodes needs none.
+    ///
+    /// - Parameter text: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`. The default port for
+    ///   `HOST` is 9000.
+    /// - Throws: `StellarError` with the code `invalid` if the address is malformed.
+    public init(_ text: String) throws(StellarError) {
         ssh = SSHHost(text)
         let given = ssh.map { RPCAddress.unix(path: $0.socket) } ?? (text.hasPrefix("ssh:") ? nil : RPCAddress(text))
         guard let address = given ?? Self.withDefaultPort(text) else {
@@ -65,17 +65,6 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
             )
         }
         self.address = address
-        self.tls = try Self.configuration(tls)
-    }
-
-    private static func configuration(
-        _ tls: ClientTLS
-    ) throws(StellarError) -> RPCTLSConfiguration.Client? {
-        do throws(ClientTLS.Problem) {
-            return try tls.configuration()
-        } catch {
-            throw StellarError(.invalidArgument, "\(error)")
-        }
     }
 
     /// Returns the endpoint that `sctl` uses when it is given no options.
@@ -98,22 +87,23 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return StellarEndpoint(address: linked ?? .unix(path: defaultSocket), others: [], tls: nil)
     }
 
-    /// Returns the endpoint for an address, which uses the saved context of the cluster that responds there.
-    package static func known(
-        _ address: String,
-        tls: ClientTLS = ClientTLS()
-    ) throws(StellarError) -> StellarEndpoint {
-        var endpoint = try StellarEndpoint(address, tls: tls)
-        guard endpoint.tls == nil, case .tcp = endpoint.address else { return endpoint }
-        // A known address needs no extra connection, and must never fall back to plaintext.
-        if let context = SavedContext.current(), case .login(let login) = context.content {
-            let current = try context.endpoint()
-            if (current.addresses + login.addresses).contains(endpoint.address) {
-                return current.limited(to: endpoint.address)
-            }
-        }
-        endpoint.looksForLogin = true
-        return endpoint
+    /// Like ``init(_:)``, but an address of the current login gets that login at once, so that messages can refer to it.
+    package static func known(_ address: String) throws(StellarError) -> StellarEndpoint {
+        let endpoint = try StellarEndpoint(address)
+        let known = try endpoint.addingKnownCredentials()
+        return known.isOfLogin ? known : endpoint
+    }
+
+    /// Finds the way to a bare TCP address without asking which cluster responds there: the socket of a local daemon with that
+    /// address, or else the current login if it lists the address. A node prefers its certificate to a login, so it has to ask.
+    func addingKnownCredentials() throws(StellarError) -> StellarEndpoint {
+        guard needsCredentials else { return self }
+        if let socket = SocketLink.socket(for: address) { return limited(to: socket) }
+        guard let context = SavedContext.current(), case .login(let login) = context.content,
+            NodeCertificate.local().isEmpty
+        else { return self }
+        let current = try context.endpoint()
+        return (current.addresses + login.addresses).contains(address) ? current.limited(to: address) : self
     }
 
     /// Returns the endpoint of a saved context, as listed by `sctl context list`.
@@ -131,6 +121,13 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// Returns an endpoint for the same daemon with different TLS settings.
     package func with(_ tls: RPCTLSConfiguration.Client) -> StellarEndpoint {
         StellarEndpoint(address: address, others: [], tls: tls)
+    }
+
+    /// Returns an endpoint for the same daemon that presents the certificate of this machine's node.
+    func with(_ node: NodeCertificate) -> StellarEndpoint {
+        var endpoint = with(node.tls)
+        endpoint.localNode = node.owner.name
+        return endpoint
     }
 
     /// Returns an endpoint for all of the nodes in a login file that has not been saved as a context.
@@ -156,7 +153,7 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         case .login(let login):
             endpoint = of(login, path: context.path, at: learned.candidates(for: login, domains: domains))
         case .address(let address):
-            endpoint = try StellarEndpoint(address)
+            endpoint = try ofContext(at: address)
             guard let first = endpoint.ssh else { return endpoint }
             let hosts = learned.candidates(startingWith: first, own: context.ownNodes)
             endpoint.ssh = hosts.first
@@ -167,6 +164,17 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         endpoint.contextName = context.name
         if !learned.cluster.isEmpty { endpoint.isRehearsal = learned.isRehearsal }
         return endpoint
+    }
+
+    /// Parses the address of a context that has no login. A bare TCP address would get the credentials of whichever cluster
+    /// responds there, so the context's name could come to mean another cluster.
+    static func ofContext(at address: String) throws(StellarError) -> StellarEndpoint {
+        let endpoint = try StellarEndpoint(address)
+        guard endpoint.needsCredentials else { return endpoint }
+        throw StellarError(
+            .invalidArgument,
+            "a context cannot use \(address) without a login; use ssh://USER@HOST, or run \(Remedy("login")) with a login file"
+        )
     }
 
     /// Returns an endpoint that also tries these DNS names, if it is a saved login.
@@ -202,8 +210,13 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return endpoint
     }
 
-    /// Whether the endpoint uses a login, so that nodes are verified by their identity instead of their address.
-    package var isOfLogin: Bool { tls?.serverURI != nil }
+    /// Whether the endpoint uses a login.
+    package var isOfLogin: Bool { tls != nil && localNode == nil }
+
+    /// Whether this is a TCP address without credentials.
+    var needsCredentials: Bool {
+        if case .tcp = address { tls == nil && ssh == nil } else { false }
+    }
 
     /// Returns the address of `host` on the default port.
     private static func withDefaultPort(_ host: String) -> RPCAddress? {

@@ -3,9 +3,18 @@ import SwiftProtobuf
 
 extension ApplicationApp {
     package var state: AppState {
-        if hasRollout { return rollout.state == "paused" ? .paused : .updating }
+        if updating { return .updating }
         if services.isEmpty { return .stopped }
         return services.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
+    }
+
+    /// The names of the replicas that belong to jobs.
+    package var jobReplicas: Set<String> {
+        let spec = definition.decodedSpec
+        let jobs = services.filter { replica in
+            (ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec)?.job != nil
+        }
+        return Set(jobs.map(\.name))
     }
 
     /// The app's status in one line, such as `running` or `2 of 3 running, 1 unhealthy`. Empty if the daemon reports no
@@ -25,10 +34,13 @@ extension ApplicationApp {
         }
         // Jobs that have finished or are between runs.
         let resting = known.filter { $0.status.replicaState == .stopped }.map(\.status.displayState)
-        let others = services.count - resting.count
+        let jobs = jobReplicas
+        let failedJobs = known.count { $0.status.replicaState == .failed && jobs.contains($0.name) }
+        let others = services.count - resting.count - failedJobs
         // The first deploy is still pulling images.
         if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }
-        let atRest = ["scheduled", "idle"].first(where: resting.contains) ?? "completed"
+        let atRest = ["scheduled", "idle"].first(where: resting.contains) ?? (failedJobs > 0 ? "idle" : "completed")
+        let failures = failedJobs == 0 ? [] : ["\(failedJobs) \(failedJobs == 1 ? "job" : "jobs") failed"]
         let ready = known.count { $0.status.isReady }
         let allRunning = ready == others ? "running" : "\(ready) of \(others) ready"
         let state = others == 0 ? atRest : running == others ? allRunning : "\(running) of \(others) running"
@@ -38,11 +50,25 @@ extension ApplicationApp {
             return count == 0 ? nil : "\(count) \(health.rawValue)"
         }
         let old = known.count { $0.status.former }
-        let progress = hasRollout ? ["rollout \(rollout.state)" + (old == 0 ? "" : " (\(old) old)")] : []
+        let progress = deploySummary.map { [$0 + (old == 0 ? "" : " (\(old) old)")] } ?? []
         let isUnknown = others > 0 && known.count(where: \.status.isUnknown) >= others
-        return ([isUnknown ? RuntimeReplicaStatus.unknownState : state] + unready + waits + progress).joined(
-            separator: ", "
-        )
+        let details: [String] = unready + failures + waits + progress + errorSummary
+        return ([isUnknown ? RuntimeReplicaStatus.unknownState : state] + details).joined(separator: ", ")
+    }
+
+    /// The share of recent requests that got a server error, from 0 to 1.
+    package var errorRate: Double { min(Double(recentErrors) / Double(max(recentRequests, 1)), 1) }
+
+    private var errorSummary: [String] {
+        guard recentErrors > 0 else { return [] }
+        return ["\(errorRate < 0.01 ? "<1" : "\(Int((errorRate * 100).rounded()))")% errors"]
+    }
+
+    /// The state of the latest deploy, if it is in progress or has stopped.
+    private var deploySummary: String? {
+        guard updating else { return failure.outcome == .stopped ? "deploy stopped" : nil }
+        if waitingForNode { return "waiting for a node" }
+        return failure.outcome == .rolledBack ? "rolling back" : "updating"
     }
 }
 
@@ -52,9 +78,8 @@ extension RuntimeEndpoint {
     /// - Parameter proxy: Supplies the proxy's ports. If nil, they are 80 and 443.
     package func url(at proxy: ProxyStatusResponse?) -> String? {
         guard self.protocol == .http, !host.isEmpty else { return nil }
-        let server = (try? RadiantServer(serializedBytes: endpointConfig.value)) ?? RadiantServer()
-        let (scheme, usual, port) = server.tls ? ("https", 443, proxy?.httpsPort) : ("http", 80, proxy?.httpPort)
+        let (scheme, usual, port) = tls ? ("https", 443, proxy?.httpsPort) : ("http", 80, proxy?.httpPort)
         let suffix = port.flatMap { $0 == usual ? nil : ":\($0)" } ?? ""
-        return "\(scheme)://\(host)\(suffix)\(server.path)/"
+        return "\(scheme)://\(host)\(suffix)\(path)/"
     }
 }

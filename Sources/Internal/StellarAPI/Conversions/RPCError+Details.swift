@@ -33,6 +33,24 @@ extension RPCError {
         if let bytes: [UInt8] = try? status.serializedBytes() { metadata.add(Self.detailsKey, binary: bytes) }
     }
 
+    private static let problemKey = "stellar-problem-bin"
+
+    /// Creates the status for an error. A list of problems that is too long for the metadata is only in the message.
+    package init(cause: StellarError) {
+        self.init(RPCCode(rawValue: cause.code.rawValue), cause.message)
+        guard cause.problems.count > 1, message.utf8.count <= Self.maximumBytes else { return }
+        for problem in cause.problems { metadata.add(Self.problemKey, binary: Array(problem.utf8)) }
+    }
+
+    /// The error that this status was created from.
+    package var cause: StellarError {
+        let code = StellarError.Code(rawValue: code.rawValue) ?? .unknown
+        let problems = metadata.binaries(Self.problemKey).map { String(decoding: $0, as: UTF8.self) }
+        let listed = StellarError(code, problems: problems)
+        // A node that passes a status on may have added to its message.
+        return listed.message == message && !problems.isEmpty ? listed : StellarError(code, message)
+    }
+
     /// The invalid fields that the daemon reported, each with its app file path and a description.
     ///
     /// The list has at most ten entries, and is empty if the error has no such details.

@@ -1,25 +1,19 @@
 public import StellarCore
-import SwiftProtobuf
 
 /// The containerd extension that stores a service's spec on each of its containers.
 ///
-/// This makes it possible to list running services from containerd alone. The key and the type URL are the same as in
-/// the original Stellar.
+/// This makes it possible to list running services from containerd alone.
 public enum ServiceExtension {
-    /// The key in a container's `extensions` map.
+    /// The key in a container's `extensions` map, and the extension's type URL.
     public static let key = "stellar.io/extensions/Service"
-    /// The type URL of the extension, without a prefix.
-    public static let typeURL = "stellar.services.runtime.v1.Service"
 
-    /// Encodes a service as the extension's value, a deterministically serialized `RuntimeService`.
+    /// Encodes a service as the extension's value: JSON in the format of the app file.
     public static func encode(_ service: Service) -> [UInt8] {
-        RuntimeService(service).deterministicBytes()
+        Array(AppFile.node(of: service).text(indented: false).utf8)
     }
 
-    /// Decodes the extension's value. The service is not validated.
-    ///
-    /// - Throws: `SwiftProtobuf.BinaryDecodingError` if `bytes` is not a serialized `RuntimeService`.
-    public static func decode(_ bytes: [UInt8]) throws -> RuntimeService {
-        try RuntimeService(serializedBytes: bytes)
+    /// Decodes the extension's value, or returns `nil` if it is malformed. The service is not validated.
+    public static func decode(_ bytes: [UInt8]) -> Service? {
+        try? AppFile.decodeStoredService(AppFile.document(bytes))
     }
 }

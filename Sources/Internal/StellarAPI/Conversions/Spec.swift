@@ -10,7 +10,7 @@ extension ApplicationCreateRequest {
 
     /// Creates a request to deploy an app.
     ///
-    /// The request sets each service's replica count explicitly, which overrides any earlier scaling.
+    /// A number of replicas replaces earlier scaling only if it has changed, or if the service is in `statedReplicas`.
     public init(_ app: App) {
         self.init(AppSpec(app))
     }
@@ -30,15 +30,8 @@ extension ApplicationCreateRequest {
 }
 
 extension AppSpec {
-    /// Decodes and validates a request, which has either a spec or the fields of the original Stellar.
+    /// Decodes and validates the spec of a request.
     package init(request: ApplicationCreateRequest) throws(AppFileErrors) {
-        guard !request.spec.isEmpty else {
-            self = try OriginalFormatReader.spec(of: request)
-            return
-        }
-        guard request.labels.isEmpty, request.services.isEmpty else {
-            throw AppFileErrors([AppFileError(path: "spec", message: "cannot be combined with labels or services")])
-        }
         try self.init(JSONNode(requestSpec: request.spec))
         // Access control checks the request's name against the apps that a login is limited to.
         guard app.name == request.name else {
@@ -58,10 +51,16 @@ extension App {
 }
 
 extension RuntimeService {
-    /// Creates a protobuf message from a service. It sets both `spec` and the fields that the original Stellar's
-    /// clients read.
+    /// Creates a protobuf message from a service.
     public init(_ service: Service) {
-        self.init(inOriginalFormat: service)
+        self.init()
+        name = service.name
+        image = service.image
+        runtime = service.runtime
+        snapshotter = service.snapshotter
+        node = service.node ?? ""
+        labels = service.labels.list
+        endpoints = service.endpoints.map { RuntimeEndpoint($0) }
         spec = AppFile.node(of: service).text(indented: false)
     }
 
@@ -73,16 +72,20 @@ extension RuntimeService {
     }
 }
 
-extension Service {
-    /// Decodes and validates the service in a request: its spec, or else the fields of the original Stellar.
-    ///
-    /// - Throws: `AppFileErrors` with all errors; paths begin with `service`. The daemon responds with `invalidArgument`.
-    public init(_ message: RuntimeService) throws(AppFileErrors) {
-        if message.spec.isEmpty {
-            self = try OriginalFormatReader.service(of: message)
-        } else {
-            self = try AppFile.decodeService(JSONNode(requestSpec: message.spec))
+extension RuntimeEndpoint {
+    /// Creates a protobuf message from an endpoint.
+    public init(_ endpoint: Endpoint) {
+        self.init()
+        service = endpoint.service
+        switch endpoint.protocol {
+        case .tcp: self.protocol = .tcp
+        case .udp: self.protocol = .udp
+        case .http: self.protocol = .http
         }
+        host = endpoint.host ?? ""
+        port = UInt32(endpoint.port)
+        tls = endpoint.http?.tls ?? false
+        path = endpoint.http?.path ?? ""
     }
 }
 

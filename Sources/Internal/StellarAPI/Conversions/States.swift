@@ -2,11 +2,6 @@ package import StellarCore
 
 // The states that the API sends as strings. A newer daemon may send other values, which clients display unchanged.
 
-/// Whether a write has been replicated to a node.
-package enum ConvergenceState: String, Sendable {
-    case reached, behind, dead, unreachable
-}
-
 /// The state of a node's claim on a subnet.
 package enum ClaimState: String, Sendable {
     case held, confirming, disputed
@@ -22,16 +17,6 @@ package enum VolumeStep: String, Sendable {
     case pulling, copying, stopping, finishing, copied, starting
 }
 
-extension ReplicaState {
-    /// The word to show if a message has no resting state: a progress event, or a status from version 0.4.0.
-    package func displayName(reason: String) -> String {
-        guard self == .stopped else { return rawValue }
-        let isIdle = reason.hasPrefix("not run yet") || reason.hasPrefix("waiting for a proxy")
-        let state: RestingState = reason.hasPrefix("next run") ? .scheduled : isIdle ? .idle : .completed
-        return state.rawValue
-    }
-}
-
 extension RuntimeReplicaStatus {
     /// The state of a replica whose node is unavailable, or cannot keep its status up to date.
     package static let unknownState = "unknown"
@@ -40,8 +25,8 @@ extension RuntimeReplicaStatus {
 
     /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
     package var displayState: String {
-        if replicaState == .stopped, !restingState.isEmpty { return restingState }
-        return replicaState?.displayName(reason: reason) ?? state
+        guard replicaState == .stopped else { return state }
+        return restingState.isEmpty ? RestingState.completed.rawValue : restingState
     }
 
     package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
@@ -65,13 +50,6 @@ extension ClusterNode {
     /// The node's status. The original Stellar lists only live nodes and sends no status, so an empty status means
     /// alive.
     package var nodeStatus: NodeStatus? { status.isEmpty ? .alive : NodeStatus(rawValue: status) }
-
-    /// Whether the answering node reaches this one through `node`. Version 0.4.0 reports that only as text.
-    package func isRelayed(by node: String) -> Bool { relay.isEmpty ? connection == "via \(node)" : relay == node }
-}
-
-extension ClusterConvergence {
-    package var convergenceState: ConvergenceState? { ConvergenceState(rawValue: state) }
 }
 
 extension NetworkClaim {
@@ -87,8 +65,4 @@ extension ProxyUpstream {
 
 extension ProxyStatusResponse {
     package var proxyState: ProxyState? { ProxyState(rawValue: state) }
-}
-
-extension VolumeCopyResponse {
-    package var volumeStep: VolumeStep? { VolumeStep(rawValue: step) }
 }

@@ -21,11 +21,6 @@ extension APIClient {
             try await client.withCall(StellarMethods.Access.join, body)
         }
 
-        /// Exchanges a login token for a client certificate.
-        public func login(_ request: AccessLoginRequest) async throws -> AccessGrantResponse {
-            try await client.call(StellarMethods.Access.login, request)
-        }
-
         /// Returns the current addresses of the cluster, so that a client can use another node when one is down.
         public func addresses(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessAddressesResponse {
             try await client.call(StellarMethods.Access.addresses, request)
@@ -51,7 +46,7 @@ extension APIClient {
             try await client.send(StellarMethods.Access.changeWindow, request)
         }
 
-        /// Creates a token that admits hosts without approval, or that grants a login.
+        /// Creates a token that admits hosts without approval.
         public func createToken(_ request: AccessCreateTokenRequest) async throws -> AccessCreateTokenResponse {
             try await client.call(StellarMethods.Access.createToken, request)
         }
@@ -87,6 +82,7 @@ extension APIClient {
         }
 
         /// Rotates the cluster's CA. Nodes get new certificates; all other certificates and tokens become invalid.
+        /// A caller with a node's certificate is refused, because the rotation would close its connection.
         public func changeAuthority(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Access.changeAuthority, request)
         }
@@ -99,21 +95,6 @@ extension APIClient {
     public struct Application: Sendable {
         let client: APIClient
 
-        /// Returns the service's package name.
-        public func info(_ request: ApplicationInfoRequest = .init()) async throws -> ApplicationInfoResponse {
-            try await client.call(StellarMethods.Application.info, request)
-        }
-
-        /// Creates or updates an app. Returns when its replicas are running, without waiting for them to be ready.
-        public func create(_ request: ApplicationCreateRequest) async throws {
-            try await client.send(StellarMethods.Application.create, request)
-        }
-
-        /// Deletes an app, a service or a replica.
-        public func delete(_ request: ApplicationDeleteRequest) async throws {
-            try await client.send(StellarMethods.Application.delete, request)
-        }
-
         /// Lists the apps and their replicas.
         public func list(_ request: ApplicationListRequest = .init()) async throws -> ApplicationListResponse {
             try await client.call(StellarMethods.Application.list, request)
@@ -124,22 +105,17 @@ extension APIClient {
             try await client.call(StellarMethods.Application.get, request)
         }
 
-        /// Restarts an app, a service or a replica.
-        public func restart(_ request: ApplicationRestartRequest) async throws {
-            try await client.send(StellarMethods.Application.restart, request)
-        }
-
-        /// Like Create, but streams progress.
+        /// Creates or updates an app.
         public func createStream(_ request: ApplicationCreateRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.createStream, request, body)
         }
 
-        /// Like Delete, but streams progress.
+        /// Deletes an app, a service or a replica.
         public func deleteStream(_ request: ApplicationDeleteRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.deleteStream, request, body)
         }
 
-        /// Like Restart, but streams progress.
+        /// Restarts an app, a service or a replica.
         public func restartStream(_ request: ApplicationRestartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.restartStream, request, body)
         }
@@ -159,17 +135,12 @@ extension APIClient {
             try await client.stream(StellarMethods.Application.startStream, request, body)
         }
 
-        /// Pauses, resumes or undoes an app's rollout.
-        public func rolloutStream(_ request: ApplicationRolloutRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.rolloutStream, request, body)
-        }
-
         /// Lists an app's versions, newest first.
         public func history(_ request: ApplicationHistoryRequest) async throws -> ApplicationHistoryResponse {
             try await client.call(StellarMethods.Application.history, request)
         }
 
-        /// Rolls an app back to a version in its history.
+        /// Rolls an app back to a version in its history, or cancels the deploy that is in progress.
         public func rollbackStream(_ request: ApplicationRollbackRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.rollbackStream, request, body)
         }
@@ -227,11 +198,6 @@ extension APIClient {
             try await client.stream(StellarMethods.Backups.planRestore, request, body)
         }
 
-        /// Like Restore, but version 0.4.0 refuses it. That version would ignore the request's newer fields, such as undo.
-        public func applyRestore(_ request: BackupRestoreRequest, _ body: (BackupEvent) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Backups.applyRestore, request, body)
-        }
-
         /// Restores a whole cluster on a single node that has no apps. Calling it again continues an unfinished restore.
         public func restoreCluster(_ request: BackupRestoreClusterRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.restoreCluster, request, body)
@@ -249,21 +215,6 @@ extension APIClient {
     /// A client of `stellar.services.cluster.v1.Cluster`.
     public struct Cluster: Sendable {
         let client: APIClient
-
-        /// Returns the service's package name.
-        public func info(_ request: ClusterInfoRequest = .init()) async throws -> ClusterInfoResponse {
-            try await client.call(StellarMethods.Cluster.info, request)
-        }
-
-        /// Lists the containers of all nodes.
-        public func containers(_ request: ClusterContainersRequest) async throws -> ClusterContainersResponse {
-            try await client.call(StellarMethods.Cluster.containers, request)
-        }
-
-        /// Lists the images of all nodes.
-        public func images(_ request: ClusterImagesRequest = .init()) async throws -> ClusterImagesResponse {
-            try await client.call(StellarMethods.Cluster.images, request)
-        }
 
         /// Lists the nodes.
         public func nodes(_ request: ClusterNodesRequest = .init()) async throws -> ClusterNodesResponse {
@@ -300,8 +251,8 @@ extension APIClient {
             try await client.call(StellarMethods.Cluster.status, request)
         }
 
-        /// Waits until all live nodes have received the called node's writes so far.
-        public func converge(_ request: ClusterConvergeRequest) async throws -> ClusterConvergeResponse {
+        /// Waits up to ten seconds until all live nodes have received the called node's writes so far.
+        public func converge(_ request: ClusterConvergeRequest = .init()) async throws -> ClusterConvergeResponse {
             try await client.call(StellarMethods.Cluster.converge, request)
         }
 
@@ -354,85 +305,12 @@ extension APIClient {
         }
     }
 
-    /// The methods of `stellar.services.datastore.v1.Datastore`.
-    public var datastore: Datastore { .init(client: self) }
-
-    /// A client of `stellar.services.datastore.v1.Datastore`.
-    public struct Datastore: Sendable {
-        let client: APIClient
-
-        /// Returns the service's package name.
-        public func info(_ request: DatastoreInfoRequest = .init()) async throws -> DatastoreInfoResponse {
-            try await client.call(StellarMethods.Datastore.info, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED: the store has no locks.
-        public func acquireLock(_ request: DatastoreAcquireLockRequest) async throws {
-            try await client.send(StellarMethods.Datastore.acquireLock, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED: the store has no locks.
-        public func releaseLock(_ request: DatastoreReleaseLockRequest = .init()) async throws {
-            try await client.send(StellarMethods.Datastore.releaseLock, request)
-        }
-
-        /// Creates a bucket if it does not exist.
-        public func createBucket(_ request: DatastoreCreateBucketRequest) async throws {
-            try await client.send(StellarMethods.Datastore.createBucket, request)
-        }
-
-        /// Sets a key, and creates its bucket if necessary.
-        public func set(_ request: DatastoreSetRequest) async throws {
-            try await client.send(StellarMethods.Datastore.set, request)
-        }
-
-        /// Returns the value of a key.
-        public func get(_ request: DatastoreGetRequest) async throws -> DatastoreGetResponse {
-            try await client.call(StellarMethods.Datastore.get, request)
-        }
-
-        /// Lists the keys of a bucket that have a prefix, with their values.
-        public func search(_ request: DatastoreSearchRequest) async throws -> DatastoreSearchResponse {
-            try await client.call(StellarMethods.Datastore.search, request)
-        }
-
-        /// Deletes a key.
-        public func delete(_ request: DatastoreDeleteRequest) async throws {
-            try await client.send(StellarMethods.Datastore.delete, request)
-        }
-
-        /// Returns a backup of the store.
-        public func backup(_ request: DatastoreBackupRequest = .init()) async throws -> DatastoreBackupResponse {
-            try await client.call(StellarMethods.Datastore.backup, request)
-        }
-
-        /// Restores a backup.
-        public func restore(_ request: DatastoreRestoreRequest) async throws {
-            try await client.send(StellarMethods.Datastore.restore, request)
-        }
-
-        /// Streams all entries, followed by all deleted keys.
-        public func sync(_ request: DatastoreSyncRequest = .init(), _ body: (DatastoreSyncOperation) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Datastore.sync, request, body)
-        }
-
-        /// Syncs the called node's store with another node's.
-        public func peerSync(_ request: DatastorePeerSyncRequest) async throws {
-            try await client.send(StellarMethods.Datastore.peerSync, request)
-        }
-    }
-
     /// The methods of `stellar.services.health.v1.Health`.
     public var health: Health { .init(client: self) }
 
     /// A client of `stellar.services.health.v1.Health`.
     public struct Health: Sendable {
         let client: APIClient
-
-        /// Returns the service's package name.
-        public func info(_ request: HealthInfoRequest = .init()) async throws -> HealthInfoResponse {
-            try await client.call(StellarMethods.Health.info, request)
-        }
 
         /// Returns the called node's health.
         public func health(_ request: Google_Protobuf_Empty = .init()) async throws -> HealthHealthResponse {
@@ -460,6 +338,11 @@ extension APIClient {
         /// Says where a deploy could get an image, without pulling it. Uses only the name and the app.
         public func lookUp(_ request: ImagesPushStart) async throws -> ImagesLookUpResponse {
             try await client.call(StellarMethods.Images.lookUp, request)
+        }
+
+        /// Pulls an image on the called node, and streams the progress.
+        public func pull(_ request: ImagesPullRequest, _ body: (ImagesPullProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Images.pull, request, body)
         }
 
         /// Returns the platforms of the nodes.
@@ -572,18 +455,13 @@ extension APIClient {
     public struct Nameserver: Sendable {
         let client: APIClient
 
-        /// Returns the service's package name.
-        public func info(_ request: NameserverInfoRequest = .init()) async throws -> NameserverInfoResponse {
-            try await client.call(StellarMethods.Nameserver.info, request)
-        }
-
         /// Returns the records of a name, as List reports them. To run a DNS query, use Ask.
         public func lookup(_ request: NameserverLookupRequest) async throws -> NameserverLookupResponse {
             try await client.call(StellarMethods.Nameserver.lookup, request)
         }
 
         /// Lists the records that users added and the records of running replicas.
-        public func list(_ request: NameserverListRequest) async throws -> NameserverListResponse {
+        public func list(_ request: NameserverListRequest = .init()) async throws -> NameserverListResponse {
             try await client.call(StellarMethods.Nameserver.list, request)
         }
 
@@ -610,34 +488,9 @@ extension APIClient {
     public struct Network: Sendable {
         let client: APIClient
 
-        /// Returns the service's package name.
-        public func info(_ request: NetworkInfoRequest = .init()) async throws -> NetworkInfoResponse {
-            try await client.call(StellarMethods.Network.info, request)
-        }
-
-        /// Returns a node's subnet. For the called node, waits until its subnet is confirmed.
-        public func allocateSubnet(_ request: NetworkAllocateSubnetRequest) async throws -> NetworkAllocateSubnetResponse {
-            try await client.call(StellarMethods.Network.allocateSubnet, request)
-        }
-
         /// Returns a node's subnet, or fails with NOT_FOUND.
         public func getSubnet(_ request: NetworkGetSubnetRequest) async throws -> NetworkGetSubnetResponse {
             try await client.call(StellarMethods.Network.getSubnet, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED. Cluster.Forget releases a node's subnet.
-        public func deallocateSubnet(_ request: NetworkDeallocateSubnetRequest) async throws {
-            try await client.send(StellarMethods.Network.deallocateSubnet, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED. Set Subnet in the daemon's configuration instead.
-        public func configure(_ request: NetworkConfigureRequest) async throws {
-            try await client.send(StellarMethods.Network.configure, request)
-        }
-
-        /// Lists all 1024 subnets that the cluster's network is divided into, including those that no node has claimed.
-        public func subnets(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkSubnetsResponse {
-            try await client.call(StellarMethods.Network.subnets, request)
         }
 
         /// Allocates an IP address for a container.
@@ -655,21 +508,6 @@ extension APIClient {
             try await client.send(StellarMethods.Network.releaseIP, request)
         }
 
-        /// Adds a static route on all nodes.
-        public func addRoute(_ request: NetworkAddRouteRequest) async throws {
-            try await client.send(StellarMethods.Network.addRoute, request)
-        }
-
-        /// Deletes a static route from all nodes.
-        public func deleteRoute(_ request: NetworkDeleteRouteRequest) async throws {
-            try await client.send(StellarMethods.Network.deleteRoute, request)
-        }
-
-        /// Lists the routes to the nodes' subnets, and the static routes.
-        public func routes(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkRoutesResponse {
-            try await client.call(StellarMethods.Network.routes, request)
-        }
-
         /// Returns the called node's view of the network.
         public func overview(_ request: NetworkOverviewRequest = .init()) async throws -> NetworkOverviewResponse {
             try await client.call(StellarMethods.Network.overview, request)
@@ -678,64 +516,6 @@ extension APIClient {
         /// Lists the published ports.
         public func ports(_ request: NetworkPortsRequest) async throws -> NetworkPortsResponse {
             try await client.call(StellarMethods.Network.ports, request)
-        }
-    }
-
-    /// The methods of `stellar.services.runtime.v1.Node`.
-    public var node: Node { .init(client: self) }
-
-    /// A client of `stellar.services.runtime.v1.Node`.
-    public struct Node: Sendable {
-        let client: APIClient
-
-        /// Returns the service's package name.
-        public func info(_ request: RuntimeInfoRequest = .init()) async throws -> RuntimeInfoResponse {
-            try await client.call(StellarMethods.Node.info, request)
-        }
-
-        /// Lists the node's containers.
-        public func containers(_ request: RuntimeContainersRequest) async throws -> RuntimeContainersResponse {
-            try await client.call(StellarMethods.Node.containers, request)
-        }
-
-        /// Returns one container.
-        public func container(_ request: RuntimeContainerRequest) async throws -> RuntimeContainerResponse {
-            try await client.call(StellarMethods.Node.container, request)
-        }
-
-        /// Lists the node's images.
-        public func images(_ request: RuntimeImagesRequest = .init()) async throws -> RuntimeImagesResponse {
-            try await client.call(StellarMethods.Node.images, request)
-        }
-
-        /// Always fails with UNIMPLEMENTED: containers get their network through CNI when they are created.
-        public func setupContainerNetwork(_ request: RuntimeContainerNetworkRequest) async throws {
-            try await client.send(StellarMethods.Node.setupContainerNetwork, request)
-        }
-
-        /// Adds a replica to an app, on the called node.
-        public func createContainer(_ request: RuntimeCreateContainerRequest) async throws {
-            try await client.send(StellarMethods.Node.createContainer, request)
-        }
-
-        /// Deletes a replica's container, and creates a new one in its place.
-        public func deleteContainer(_ request: RuntimeDeleteContainerRequest) async throws {
-            try await client.send(StellarMethods.Node.deleteContainer, request)
-        }
-
-        /// Restarts a replica.
-        public func restartContainer(_ request: RuntimeRestartContainerRequest) async throws {
-            try await client.send(StellarMethods.Node.restartContainer, request)
-        }
-
-        /// Pulls an image, and streams the progress.
-        public func pullImage(_ request: RuntimePullImageRequest, _ body: (RuntimePullProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Node.pullImage, request, body)
-        }
-
-        /// Deletes an image from the node.
-        public func deleteImage(_ request: RuntimeDeleteImageRequest) async throws {
-            try await client.send(StellarMethods.Node.deleteImage, request)
         }
     }
 
@@ -843,11 +623,6 @@ extension APIClient {
         /// Returns the node's health.
         package func health(_ request: PeerNodeHealthRequest) async throws -> PeerNodeHealthResponse {
             try await client.call(StellarMethods.PeerNode.health, request)
-        }
-
-        /// Lists containerd's containers.
-        package func containers(_ request: PeerNodeContainersRequest) async throws -> PeerNodeContainersResponse {
-            try await client.call(StellarMethods.PeerNode.containers, request)
         }
 
         /// Lists containerd's images.
@@ -1010,16 +785,6 @@ extension APIClient {
     public struct Proxy: Sendable {
         let client: APIClient
 
-        /// Returns the service's package name.
-        public func info(_ request: ProxyInfoRequest = .init()) async throws -> ProxyInfoResponse {
-            try await client.call(StellarMethods.Proxy.info, request)
-        }
-
-        /// Reloads the proxy's configuration.
-        public func reload(_ request: ProxyReloadRequest = .init()) async throws {
-            try await client.send(StellarMethods.Proxy.reload, request)
-        }
-
         /// Lists the host names and their replicas, and checks that each replica accepts a connection.
         public func backends(_ request: ProxyBackendRequest = .init()) async throws -> ProxyBackendResponse {
             try await client.call(StellarMethods.Proxy.backends, request)
@@ -1081,19 +846,6 @@ extension APIClient {
         /// Returns the current resource usage of running replicas.
         public func usage(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
             try await client.call(StellarMethods.Replicas.usage, request)
-        }
-    }
-
-    /// The methods of `stellar.services.scheduler.v1.Scheduler`.
-    public var scheduler: Scheduler { .init(client: self) }
-
-    /// A client of `stellar.services.scheduler.v1.Scheduler`.
-    public struct Scheduler: Sendable {
-        let client: APIClient
-
-        /// Assigns a service's replicas to the given nodes. Unlike a deploy, it ignores capacity, load, volumes and `spread`.
-        public func schedule(_ request: SchedulerScheduleRequest) async throws -> SchedulerScheduleResponse {
-            try await client.call(StellarMethods.Scheduler.schedule, request)
         }
     }
 

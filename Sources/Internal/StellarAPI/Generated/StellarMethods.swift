@@ -10,7 +10,6 @@ public enum StellarMethods {
         public static let serviceName = "stellar.services.access.v1.Access"
         public static let authority = RPCMethod(serviceName, "Authority")
         public static let join = RPCMethod(serviceName, "Join")
-        public static let login = RPCMethod(serviceName, "Login")
         public static let addresses = RPCMethod(serviceName, "Addresses")
         public static let setSSHAddress = RPCMethod(serviceName, "SetSSHAddress")
         public static let status = RPCMethod(serviceName, "Status")
@@ -30,19 +29,14 @@ public enum StellarMethods {
     public enum Application {
         public static let packageName = "stellar.services.application.v1"
         public static let serviceName = "stellar.services.application.v1.Application"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let create = RPCMethod(serviceName, "Create")
-        public static let delete = RPCMethod(serviceName, "Delete")
         public static let list = RPCMethod(serviceName, "List")
         public static let get = RPCMethod(serviceName, "Get")
-        public static let restart = RPCMethod(serviceName, "Restart")
         public static let createStream = RPCMethod(serviceName, "CreateStream")
         public static let deleteStream = RPCMethod(serviceName, "DeleteStream")
         public static let restartStream = RPCMethod(serviceName, "RestartStream")
         public static let scaleStream = RPCMethod(serviceName, "ScaleStream")
         public static let stopStream = RPCMethod(serviceName, "StopStream")
         public static let startStream = RPCMethod(serviceName, "StartStream")
-        public static let rolloutStream = RPCMethod(serviceName, "RolloutStream")
         public static let history = RPCMethod(serviceName, "History")
         public static let rollbackStream = RPCMethod(serviceName, "RollbackStream")
         public static let rebalance = RPCMethod(serviceName, "Rebalance")
@@ -60,7 +54,6 @@ public enum StellarMethods {
         public static let verify = RPCMethod(serviceName, "Verify")
         public static let restore = RPCMethod(serviceName, "Restore")
         public static let planRestore = RPCMethod(serviceName, "PlanRestore")
-        public static let applyRestore = RPCMethod(serviceName, "ApplyRestore")
         public static let restoreCluster = RPCMethod(serviceName, "RestoreCluster")
         public static let reinstate = RPCMethod(serviceName, "Reinstate")
     }
@@ -69,9 +62,6 @@ public enum StellarMethods {
     public enum Cluster {
         public static let packageName = "stellar.services.cluster.v1"
         public static let serviceName = "stellar.services.cluster.v1.Cluster"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let containers = RPCMethod(serviceName, "Containers")
-        public static let images = RPCMethod(serviceName, "Images")
         public static let nodes = RPCMethod(serviceName, "Nodes")
         public static let health = RPCMethod(serviceName, "Health")
         public static let evict = RPCMethod(serviceName, "Evict")
@@ -96,29 +86,10 @@ public enum StellarMethods {
         public static let publish = RPCMethod(serviceName, "Publish")
     }
 
-    /// `stellar.services.datastore.v1.Datastore`.
-    public enum Datastore {
-        public static let packageName = "stellar.services.datastore.v1"
-        public static let serviceName = "stellar.services.datastore.v1.Datastore"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let acquireLock = RPCMethod(serviceName, "AcquireLock")
-        public static let releaseLock = RPCMethod(serviceName, "ReleaseLock")
-        public static let createBucket = RPCMethod(serviceName, "CreateBucket")
-        public static let set = RPCMethod(serviceName, "Set")
-        public static let get = RPCMethod(serviceName, "Get")
-        public static let search = RPCMethod(serviceName, "Search")
-        public static let delete = RPCMethod(serviceName, "Delete")
-        public static let backup = RPCMethod(serviceName, "Backup")
-        public static let restore = RPCMethod(serviceName, "Restore")
-        public static let sync = RPCMethod(serviceName, "Sync")
-        public static let peerSync = RPCMethod(serviceName, "PeerSync")
-    }
-
     /// `stellar.services.health.v1.Health`.
     public enum Health {
         public static let packageName = "stellar.services.health.v1"
         public static let serviceName = "stellar.services.health.v1.Health"
-        public static let info = RPCMethod(serviceName, "Info")
         public static let health = RPCMethod(serviceName, "Health")
     }
 
@@ -129,6 +100,7 @@ public enum StellarMethods {
         public static let push = RPCMethod(serviceName, "Push")
         public static let versions = RPCMethod(serviceName, "Versions")
         public static let lookUp = RPCMethod(serviceName, "LookUp")
+        public static let pull = RPCMethod(serviceName, "Pull")
         public static let platforms = RPCMethod(serviceName, "Platforms")
         public static let list = RPCMethod(serviceName, "List")
         public static let delete = RPCMethod(serviceName, "Delete")
@@ -164,7 +136,6 @@ public enum StellarMethods {
     public enum Nameserver {
         public static let packageName = "stellar.services.nameserver.v1"
         public static let serviceName = "stellar.services.nameserver.v1.Nameserver"
-        public static let info = RPCMethod(serviceName, "Info")
         public static let lookup = RPCMethod(serviceName, "Lookup")
         public static let list = RPCMethod(serviceName, "List")
         public static let create = RPCMethod(serviceName, "Create")
@@ -176,36 +147,12 @@ public enum StellarMethods {
     public enum Network {
         public static let packageName = "stellar.services.network.v1"
         public static let serviceName = "stellar.services.network.v1.Network"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let allocateSubnet = RPCMethod(serviceName, "AllocateSubnet")
         public static let getSubnet = RPCMethod(serviceName, "GetSubnet")
-        public static let deallocateSubnet = RPCMethod(serviceName, "DeallocateSubnet")
-        public static let configure = RPCMethod(serviceName, "Configure")
-        public static let subnets = RPCMethod(serviceName, "Subnets")
         public static let allocateIP = RPCMethod(serviceName, "AllocateIP")
         public static let getIP = RPCMethod(serviceName, "GetIP")
         public static let releaseIP = RPCMethod(serviceName, "ReleaseIP")
-        public static let addRoute = RPCMethod(serviceName, "AddRoute")
-        public static let deleteRoute = RPCMethod(serviceName, "DeleteRoute")
-        public static let routes = RPCMethod(serviceName, "Routes")
         public static let overview = RPCMethod(serviceName, "Overview")
         public static let ports = RPCMethod(serviceName, "Ports")
-    }
-
-    /// `stellar.services.runtime.v1.Node`.
-    public enum Node {
-        public static let packageName = "stellar.services.runtime.v1"
-        public static let serviceName = "stellar.services.runtime.v1.Node"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let containers = RPCMethod(serviceName, "Containers")
-        public static let container = RPCMethod(serviceName, "Container")
-        public static let images = RPCMethod(serviceName, "Images")
-        public static let setupContainerNetwork = RPCMethod(serviceName, "SetupContainerNetwork")
-        public static let createContainer = RPCMethod(serviceName, "CreateContainer")
-        public static let deleteContainer = RPCMethod(serviceName, "DeleteContainer")
-        public static let restartContainer = RPCMethod(serviceName, "RestartContainer")
-        public static let pullImage = RPCMethod(serviceName, "PullImage")
-        public static let deleteImage = RPCMethod(serviceName, "DeleteImage")
     }
 
     /// `io.stellar.peer.v1.Apps`.
@@ -245,7 +192,6 @@ public enum StellarMethods {
         package static let packageName = "io.stellar.peer.v1"
         package static let serviceName = "io.stellar.peer.v1.Node"
         package static let health = RPCMethod(serviceName, "Health")
-        package static let containers = RPCMethod(serviceName, "Containers")
         package static let images = RPCMethod(serviceName, "Images")
         package static let leave = RPCMethod(serviceName, "Leave")
         package static let forget = RPCMethod(serviceName, "Forget")
@@ -291,8 +237,6 @@ public enum StellarMethods {
     public enum Proxy {
         public static let packageName = "stellar.services.proxy.v1"
         public static let serviceName = "stellar.services.proxy.v1.Proxy"
-        public static let info = RPCMethod(serviceName, "Info")
-        public static let reload = RPCMethod(serviceName, "Reload")
         public static let backends = RPCMethod(serviceName, "Backends")
         public static let status = RPCMethod(serviceName, "Status")
         public static let config = RPCMethod(serviceName, "Config")
@@ -310,13 +254,6 @@ public enum StellarMethods {
         public static let exec = RPCMethod(serviceName, "Exec")
         public static let forward = RPCMethod(serviceName, "Forward")
         public static let usage = RPCMethod(serviceName, "Usage")
-    }
-
-    /// `stellar.services.scheduler.v1.Scheduler`.
-    public enum Scheduler {
-        public static let packageName = "stellar.services.scheduler.v1"
-        public static let serviceName = "stellar.services.scheduler.v1.Scheduler"
-        public static let schedule = RPCMethod(serviceName, "Schedule")
     }
 
     /// `stellar.services.secret.v1.Secrets`.

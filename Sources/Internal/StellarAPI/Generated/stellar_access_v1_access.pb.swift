@@ -27,20 +27,6 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
-/// The request for Access.Login.
-public nonisolated struct AccessLoginRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// A login token from CreateToken. It can be used only once.
-  public var token: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 /// The request for Access.RemoveNode.
 public nonisolated struct AccessRemoveNodeRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -78,7 +64,7 @@ public nonisolated struct AccessAddressesResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The cluster ID. Empty for an open cluster.
+  /// The cluster ID.
   public var cluster: String = String()
 
   /// Up to 32 API addresses, as host:port. Public addresses come first.
@@ -287,7 +273,7 @@ public nonisolated struct AccessStatusResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The cluster ID, as it appears in the cluster's certificates. Empty for an open cluster.
+  /// The cluster ID, as it appears in the cluster's certificates.
   public var cluster: String = String()
 
   /// Until this time, hosts on directly connected networks are admitted automatically. Unset if the window is closed.
@@ -303,7 +289,7 @@ public nonisolated struct AccessStatusResponse: Sendable {
   /// The hosts that are waiting for approval, on all nodes that responded.
   public var waiting: [AccessWaitingHost] = []
 
-  /// The join and login tokens that have not expired or been used up.
+  /// The join tokens that have not expired or been used up.
   public var tokens: [AccessToken] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -416,22 +402,11 @@ public nonisolated struct AccessToken: Sendable {
   /// A SHA-256 hash derived from the secret. Set only in the store, and empty in responses.
   public var hash: Data = Data()
 
-  /// If set, the token grants this login instead of admitting hosts.
-  public var login: AccessGrantRequest {
-    get {_login ?? AccessGrantRequest()}
-    set {_login = newValue}
-  }
-  /// Returns true if `login` has been explicitly set.
-  public var hasLogin: Bool {self._login != nil}
-  /// Clears the value of `login`. Subsequent reads from it will return its default value.
-  public mutating func clearLogin() {self._login = nil}
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _expiry: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
-  fileprivate var _login: AccessGrantRequest? = nil
 }
 
 /// The request for Access.CreateToken.
@@ -450,60 +425,43 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
   /// Clears the value of `lifetime`. Subsequent reads from it will return its default value.
   public mutating func clearLifetime() {self._lifetime = nil}
 
-  /// The number of times that the token can be used, at most 1000. 0 means once. A login token can be used only once.
+  /// The number of times that the token can be used, at most 1000. 0 means once.
   public var uses: UInt32 = 0
-
-  /// If set, the token grants this login instead of admitting hosts.
-  public var login: AccessGrantRequest {
-    get {_login ?? AccessGrantRequest()}
-    set {_login = newValue}
-  }
-  /// Returns true if `login` has been explicitly set.
-  public var hasLogin: Bool {self._login != nil}
-  /// Clears the value of `login`. Subsequent reads from it will return its default value.
-  public mutating func clearLogin() {self._login = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _lifetime: SwiftProtobuf.Google_Protobuf_Duration? = nil
-  fileprivate var _login: AccessGrantRequest? = nil
 }
 
 /// The response from Access.CreateToken.
-public nonisolated struct AccessCreateTokenResponse: @unchecked Sendable {
+public nonisolated struct AccessCreateTokenResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The token itself: 62 characters that start with `stl1-`. It cannot be retrieved again.
-  public var text: String {
-    get {_storage._text}
-    set {_uniqueStorage()._text = newValue}
-  }
+  public var text: String = String()
 
   /// The token's metadata, including the ID for RevokeToken.
   public var token: AccessToken {
-    get {_storage._token ?? AccessToken()}
-    set {_uniqueStorage()._token = newValue}
+    get {_token ?? AccessToken()}
+    set {_token = newValue}
   }
   /// Returns true if `token` has been explicitly set.
-  public var hasToken: Bool {_storage._token != nil}
+  public var hasToken: Bool {self._token != nil}
   /// Clears the value of `token`. Subsequent reads from it will return its default value.
-  public mutating func clearToken() {_uniqueStorage()._token = nil}
+  public mutating func clearToken() {self._token = nil}
 
-  /// For a join token: the other arguments of `stellar server` that a new node needs, such as --peer and its value.
-  public var joinFlags: [String] {
-    get {_storage._joinFlags}
-    set {_uniqueStorage()._joinFlags = newValue}
-  }
+  /// The other arguments of `stellar server` that a new node needs, such as --peer and its value.
+  public var joinFlags: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _token: AccessToken? = nil
 }
 
 /// The request for Access.RevokeToken.
@@ -552,7 +510,7 @@ public nonisolated struct AccessCredential: Sendable {
   /// Clears the value of `expiry`. Subsequent reads from it will return its default value.
   public mutating func clearExpiry() {self._expiry = nil}
 
-  /// The caller that granted the credential or created its login token, as in Token.created_by. Empty for a node.
+  /// The caller that granted the credential, as in Token.created_by. Empty for a node.
   public var createdBy: String = String()
 
   /// The SHA-256 hash of the node's public key, the client certificate or the bearer token, in hexadecimal. Empty in a
@@ -568,15 +526,6 @@ public nonisolated struct AccessCredential: Sendable {
   /// For a node: its cluster ID. A restored backup may contain nodes of another cluster.
   public var cluster: String = String()
 
-  /// As in GrantRequest.hosts.
-  public var hosts: [String] = []
-
-  /// As in GrantRequest.networks.
-  public var networks: [String] = []
-
-  /// As in GrantRequest.ports.
-  public var ports: [String] = []
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -585,7 +534,7 @@ public nonisolated struct AccessCredential: Sendable {
   fileprivate var _expiry: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
-/// Describes a login to issue, with Grant or through a login token.
+/// The request for Access.Grant.
 public nonisolated struct AccessGrantRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -614,16 +563,6 @@ public nonisolated struct AccessGrantRequest: Sendable {
   /// Issues a bearer token for the HTTP gateway instead of a certificate.
   public var bearer: Bool = false
 
-  /// Patterns for the host names that a login with `apps` may add to its apps. Empty means any unused name, but no
-  /// wildcards. A login can have 16 hosts, networks and ports in all, of up to 128 bytes each.
-  public var hosts: [String] = []
-
-  /// Patterns for the networks that such a login may join, besides those of its apps.
-  public var networks: [String] = []
-
-  /// The ports that such a login may publish, such as `8080` or `9100-9199`.
-  public var ports: [String] = []
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -631,7 +570,7 @@ public nonisolated struct AccessGrantRequest: Sendable {
   fileprivate var _lifetime: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
-/// The response from Access.Login and Access.Grant.
+/// The response from Access.Grant.
 public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -717,8 +656,8 @@ public nonisolated struct AccessRevokeRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The name of a login. Its certificates, bearer tokens and login tokens are revoked, along with the join and login
-  /// tokens that it created. For a node, use RemoveNode.
+  /// The name of a login. Its certificates and bearer tokens are revoked, along with the join tokens that it created.
+  /// For a node, use RemoveNode.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -763,36 +702,6 @@ public nonisolated struct AccessWindow: Sendable {
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
 
 fileprivate nonisolated let _protobuf_package = "stellar.services.access.v1"
-
-nonisolated extension AccessLoginRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".LoginRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}token\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.token) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.token.isEmpty {
-      try visitor.visitSingularStringField(value: self.token, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: AccessLoginRequest, rhs: AccessLoginRequest) -> Bool {
-    if lhs.token != rhs.token {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
 
 nonisolated extension AccessRemoveNodeRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RemoveNodeRequest"
@@ -1394,7 +1303,7 @@ nonisolated extension AccessChangeWindowRequest: SwiftProtobuf.Message, SwiftPro
 
 nonisolated extension AccessToken: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Token"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}expiry\0\u{1}uses\0\u{3}created_by\0\u{1}hash\0\u{1}login\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}expiry\0\u{1}uses\0\u{3}created_by\0\u{1}hash\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1407,7 +1316,6 @@ nonisolated extension AccessToken: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 3: try { try decoder.decodeSingularUInt32Field(value: &self.uses) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.createdBy) }()
       case 5: try { try decoder.decodeSingularBytesField(value: &self.hash) }()
-      case 6: try { try decoder.decodeSingularMessageField(value: &self._login) }()
       default: break
       }
     }
@@ -1433,9 +1341,6 @@ nonisolated extension AccessToken: SwiftProtobuf.Message, SwiftProtobuf._Message
     if !self.hash.isEmpty {
       try visitor.visitSingularBytesField(value: self.hash, fieldNumber: 5)
     }
-    try { if let v = self._login {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1445,7 +1350,6 @@ nonisolated extension AccessToken: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.uses != rhs.uses {return false}
     if lhs.createdBy != rhs.createdBy {return false}
     if lhs.hash != rhs.hash {return false}
-    if lhs._login != rhs._login {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1453,7 +1357,7 @@ nonisolated extension AccessToken: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension AccessCreateTokenRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateTokenRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}lifetime\0\u{1}uses\0\u{1}login\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}lifetime\0\u{1}uses\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1463,7 +1367,6 @@ nonisolated extension AccessCreateTokenRequest: SwiftProtobuf.Message, SwiftProt
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularMessageField(value: &self._lifetime) }()
       case 2: try { try decoder.decodeSingularUInt32Field(value: &self.uses) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._login) }()
       default: break
       }
     }
@@ -1480,16 +1383,12 @@ nonisolated extension AccessCreateTokenRequest: SwiftProtobuf.Message, SwiftProt
     if self.uses != 0 {
       try visitor.visitSingularUInt32Field(value: self.uses, fieldNumber: 2)
     }
-    try { if let v = self._login {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessCreateTokenRequest, rhs: AccessCreateTokenRequest) -> Bool {
     if lhs._lifetime != rhs._lifetime {return false}
     if lhs.uses != rhs.uses {return false}
-    if lhs._login != rhs._login {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1499,81 +1398,41 @@ nonisolated extension AccessCreateTokenResponse: SwiftProtobuf.Message, SwiftPro
   public static let protoMessageName: String = _protobuf_package + ".CreateTokenResponse"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}text\0\u{1}token\0\u{3}join_flags\0")
 
-  fileprivate class _StorageClass {
-    var _text: String = String()
-    var _token: AccessToken? = nil
-    var _joinFlags: [String] = []
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _text = source._text
-      _token = source._token
-      _joinFlags = source._joinFlags
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularStringField(value: &_storage._text) }()
-        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._token) }()
-        case 3: try { try decoder.decodeRepeatedStringField(value: &_storage._joinFlags) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.text) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._token) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.joinFlags) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      if !_storage._text.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._text, fieldNumber: 1)
-      }
-      try { if let v = _storage._token {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-      } }()
-      if !_storage._joinFlags.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._joinFlags, fieldNumber: 3)
-      }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.text.isEmpty {
+      try visitor.visitSingularStringField(value: self.text, fieldNumber: 1)
+    }
+    try { if let v = self._token {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if !self.joinFlags.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.joinFlags, fieldNumber: 3)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessCreateTokenResponse, rhs: AccessCreateTokenResponse) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._text != rhs_storage._text {return false}
-        if _storage._token != rhs_storage._token {return false}
-        if _storage._joinFlags != rhs_storage._joinFlags {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs.text != rhs.text {return false}
+    if lhs._token != rhs._token {return false}
+    if lhs.joinFlags != rhs.joinFlags {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1611,7 +1470,7 @@ nonisolated extension AccessRevokeTokenRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Credential"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0\u{1}cluster\0\u{1}hosts\0\u{1}networks\0\u{1}ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0\u{1}cluster\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1628,9 +1487,6 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 7: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 8: try { try decoder.decodeSingularBytesField(value: &self.publicKey) }()
       case 9: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
-      case 10: try { try decoder.decodeRepeatedStringField(value: &self.hosts) }()
-      case 11: try { try decoder.decodeRepeatedStringField(value: &self.networks) }()
-      case 12: try { try decoder.decodeRepeatedStringField(value: &self.ports) }()
       default: break
       }
     }
@@ -1668,15 +1524,6 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.cluster.isEmpty {
       try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 9)
     }
-    if !self.hosts.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.hosts, fieldNumber: 10)
-    }
-    if !self.networks.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.networks, fieldNumber: 11)
-    }
-    if !self.ports.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.ports, fieldNumber: 12)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1690,9 +1537,6 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.apps != rhs.apps {return false}
     if lhs.publicKey != rhs.publicKey {return false}
     if lhs.cluster != rhs.cluster {return false}
-    if lhs.hosts != rhs.hosts {return false}
-    if lhs.networks != rhs.networks {return false}
-    if lhs.ports != rhs.ports {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1700,7 +1544,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GrantRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0\u{1}bearer\0\u{1}hosts\0\u{1}networks\0\u{1}ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0\u{1}bearer\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1713,9 +1557,6 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
       case 3: try { try decoder.decodeSingularMessageField(value: &self._lifetime) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.bearer) }()
-      case 6: try { try decoder.decodeRepeatedStringField(value: &self.hosts) }()
-      case 7: try { try decoder.decodeRepeatedStringField(value: &self.networks) }()
-      case 8: try { try decoder.decodeRepeatedStringField(value: &self.ports) }()
       default: break
       }
     }
@@ -1741,15 +1582,6 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if self.bearer != false {
       try visitor.visitSingularBoolField(value: self.bearer, fieldNumber: 5)
     }
-    if !self.hosts.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.hosts, fieldNumber: 6)
-    }
-    if !self.networks.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.networks, fieldNumber: 7)
-    }
-    if !self.ports.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.ports, fieldNumber: 8)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1759,9 +1591,6 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs._lifetime != rhs._lifetime {return false}
     if lhs.apps != rhs.apps {return false}
     if lhs.bearer != rhs.bearer {return false}
-    if lhs.hosts != rhs.hosts {return false}
-    if lhs.networks != rhs.networks {return false}
-    if lhs.ports != rhs.ports {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

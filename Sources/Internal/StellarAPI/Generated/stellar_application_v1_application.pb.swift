@@ -27,46 +27,14 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
-/// The request for Application.Info.
-public nonisolated struct ApplicationInfoRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The response from Application.Info.
-public nonisolated struct ApplicationInfoResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The package name, stellar.services.application.v1.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The request for Application.Create and Application.CreateStream.
+/// The request for Application.CreateStream.
 public nonisolated struct ApplicationCreateRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The name of the app. With spec, it must be the name in the spec.
+  /// The name of the app. It must be the name in the spec.
   public var name: String = String()
-
-  /// The app's labels as key=value, in the original Stellar's format. Must be empty if spec is set.
-  public var labels: [String] = []
-
-  /// The app's services in the original Stellar's format, which has fewer settings than spec. Must be empty if spec is
-  /// set.
-  public var services: [RuntimeService] = []
 
   /// The app file (Docs/Reference/AppFile.md), as JSON of at most 2 MiB and 50,000 values. In responses to the view
   /// role, it omits environment variables, passwords, headers and Caddy directives.
@@ -78,7 +46,7 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
 
-  /// With CreateStream: the replicas of a new app must keep working for five seconds, as in a rolling update.
+  /// The replicas of a new app must keep working for five seconds, as in a rolling update.
   public var watchStartup: Bool = false
 
   /// A tag that the app already uses keeps its digest, as in Docker Compose, unless its pull policy is `always`.
@@ -116,11 +84,15 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   public var secrets: Dictionary<String,Data> = [:]
 
   /// Changes only these services, and removes those of them that the spec lacks. The others stay as they are deployed,
-  /// unless they share a changed secret or seeded volume. Version 0.4.0 ignores this field.
+  /// unless they share a changed secret or seeded volume.
   public var onlyServices: [String] = []
 
   /// Also starts the deployed services if they are stopped.
   public var startStopped: Bool = false
+
+  /// The services whose number of replicas in the spec replaces any earlier scaling, even if the last deploy had the same
+  /// number. For the other services, only a changed number does.
+  public var statedReplicas: [String] = []
 
   /// The content of the spec's files, which the daemon cannot read from a `source`. The spec refers to an entry with a
   /// `digest` of `sha256:` and the entry's hash in hexadecimal. Content that the app already has may be left out. At
@@ -223,6 +195,12 @@ public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
     set {_uniqueStorage()._version = newValue}
   }
 
+  /// For a job in the state "stopped": "scheduled", "idle" or "completed".
+  public var restingState: String {
+    get {_storage._restingState}
+    set {_uniqueStorage()._restingState = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -256,15 +234,15 @@ public nonisolated struct ApplicationResult: Sendable {
   public nonisolated enum Outcome: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
-    /// The change failed, and was not rolled back.
+    /// The change failed, and was neither rolled back nor stopped.
     case failed // = 0
     case succeeded // = 1
 
     /// The new version failed, and the previous one was restored.
     case rolledBack // = 2
 
-    /// The rollout waits to be resumed or undone.
-    case paused // = 3
+    /// The new version failed, and was not rolled back. Some services may run it, and others the previous version.
+    case stopped // = 3
 
     /// The change is saved, but a changed service has no replica on a reachable node, or a node cannot route to it.
     case waitingForNode // = 4
@@ -282,7 +260,7 @@ public nonisolated struct ApplicationResult: Sendable {
       case 0: self = .failed
       case 1: self = .succeeded
       case 2: self = .rolledBack
-      case 3: self = .paused
+      case 3: self = .stopped
       case 4: self = .waitingForNode
       case 5: self = .superseded
       default: self = .UNRECOGNIZED(rawValue)
@@ -294,7 +272,7 @@ public nonisolated struct ApplicationResult: Sendable {
       case .failed: return 0
       case .succeeded: return 1
       case .rolledBack: return 2
-      case .paused: return 3
+      case .stopped: return 3
       case .waitingForNode: return 4
       case .superseded: return 5
       case .UNRECOGNIZED(let i): return i
@@ -306,7 +284,7 @@ public nonisolated struct ApplicationResult: Sendable {
       .failed,
       .succeeded,
       .rolledBack,
-      .paused,
+      .stopped,
       .waitingForNode,
       .superseded,
     ]
@@ -354,7 +332,7 @@ public nonisolated struct ApplicationResult: Sendable {
   public init() {}
 }
 
-/// The request for Application.Delete and Application.DeleteStream.
+/// The request for Application.DeleteStream.
 public nonisolated struct ApplicationDeleteRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -382,7 +360,7 @@ public nonisolated struct ApplicationGetRequest: Sendable {
   public init() {}
 }
 
-/// The request for Application.Restart and Application.RestartStream.
+/// The request for Application.RestartStream.
 public nonisolated struct ApplicationRestartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -450,21 +428,21 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   /// Clears the value of `definition`. Subsequent reads from it will return its default value.
   public mutating func clearDefinition() {_uniqueStorage()._definition = nil}
 
-  /// Set during a rolling update.
-  public var rollout: ApplicationRollout {
-    get {_storage._rollout ?? ApplicationRollout()}
-    set {_uniqueStorage()._rollout = newValue}
+  /// Whether a deploy or a rollback is in progress, or a failed one is still being rolled back or stopped.
+  public var updating: Bool {
+    get {_storage._updating}
+    set {_uniqueStorage()._updating = newValue}
   }
-  /// Returns true if `rollout` has been explicitly set.
-  public var hasRollout: Bool {_storage._rollout != nil}
-  /// Clears the value of `rollout`. Subsequent reads from it will return its default value.
-  public mutating func clearRollout() {_uniqueStorage()._rollout = nil}
 
-  /// Why the newest version was rolled back. Empty if it was not.
-  public var rollbackReason: String {
-    get {_storage._rollbackReason}
-    set {_uniqueStorage()._rollbackReason = newValue}
+  /// Set from the moment that the latest deploy or rollback has failed, even while updating, until the next one.
+  public var failure: ApplicationDeployFailure {
+    get {_storage._failure ?? ApplicationDeployFailure()}
+    set {_uniqueStorage()._failure = newValue}
   }
+  /// Returns true if `failure` has been explicitly set.
+  public var hasFailure: Bool {_storage._failure != nil}
+  /// Clears the value of `failure`. Subsequent reads from it will return its default value.
+  public mutating func clearFailure() {_uniqueStorage()._failure = nil}
 
   /// The services whose tags now name another image than the one that they run. Tags are checked once a day.
   public var imageUpdates: [String] {
@@ -478,6 +456,23 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
     set {_uniqueStorage()._version = newValue}
   }
 
+  /// Only while updating: the update continues when a node is back, because a changed service has no reachable replica.
+  public var waitingForNode: Bool {
+    get {_storage._waitingForNode}
+    set {_uniqueStorage()._waitingForNode = newValue}
+  }
+
+  /// How many requests got a server error (5xx) from the proxy in the last five minutes, and of how many. Both are 0 without errors.
+  public var recentErrors: UInt32 {
+    get {_storage._recentErrors}
+    set {_uniqueStorage()._recentErrors = newValue}
+  }
+
+  public var recentRequests: UInt32 {
+    get {_storage._recentRequests}
+    set {_uniqueStorage()._recentRequests = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -485,81 +480,19 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
-/// The status of a rolling update.
-public nonisolated struct ApplicationRollout: Sendable {
+/// How and why a deploy or a rollback failed.
+public nonisolated struct ApplicationDeployFailure: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// running or paused.
-  public var state: String = String()
+  /// ROLLED_BACK or STOPPED. A failed first deploy and a failed rollback are STOPPED.
+  public var outcome: ApplicationResult.Outcome = .failed
 
-  /// Why the rollout is paused. Empty if a user paused it.
+  /// A human-readable explanation.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The request for Application.RolloutStream.
-public nonisolated struct ApplicationRolloutRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The name of the app. The call fails with FAILED_PRECONDITION if the app has no rollout in progress.
-  public var name: String = String()
-
-  /// Defaults to PAUSE.
-  public var change: ApplicationRolloutRequest.Change = .pause
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  /// The action to take on the rollout.
-  public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
-    public typealias RawValue = Int
-
-    /// Pauses the rolling update. The stream ends immediately.
-    case pause // = 0
-
-    /// Resumes the rolling update. The stream ends when it has finished.
-    case resume // = 1
-
-    /// Rolls back to the previous version. The stream ends when that has finished.
-    case undo // = 2
-    case UNRECOGNIZED(Int)
-
-    public init() {
-      self = .pause
-    }
-
-    public init?(rawValue: Int) {
-      switch rawValue {
-      case 0: self = .pause
-      case 1: self = .resume
-      case 2: self = .undo
-      default: self = .UNRECOGNIZED(rawValue)
-      }
-    }
-
-    public var rawValue: Int {
-      switch self {
-      case .pause: return 0
-      case .resume: return 1
-      case .undo: return 2
-      case .UNRECOGNIZED(let i): return i
-      }
-    }
-
-    // The compiler won't synthesize support with the UNRECOGNIZED case.
-    public static let allCases: [ApplicationRolloutRequest.Change] = [
-      .pause,
-      .resume,
-      .undo,
-    ]
-
-  }
 
   public init() {}
 }
@@ -660,12 +593,15 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
   /// The name of the app.
   public var name: String = String()
 
-  /// The number of a Version, or at least the first four digits of its id. Empty selects the last fully deployed version
-  /// before the current one, or undoes the rollout if one is in progress.
+  /// The number of a Version, or at least the first four digits of its id. Empty selects the latest earlier version
+  /// that worked, or cancels the deploy if one is in progress.
   public var version: String = String()
 
   /// As in CreateRequest.
   public var allowEmptyVolumes: Bool = false
+
+  /// Rolls back even if a newer version may have migrated the data in a volume. See PlanResponse.migration_risk.
+  public var allowMigratedData: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -786,7 +722,7 @@ public nonisolated struct ApplicationStartRequest: Sendable {
   public init() {}
 }
 
-/// The command to plan. Set one of create, scale and delete. If several are set, the first in that order is used.
+/// The command to plan. Set one of create, scale, delete and rollback. If several are set, the first in that order is used.
 public nonisolated struct ApplicationPlanRequest: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -834,6 +770,16 @@ public nonisolated struct ApplicationPlanRequest: @unchecked Sendable {
     set {_uniqueStorage()._emptySecrets = newValue}
   }
 
+  /// Plans a rollback. A risk to the data is reported in migration_risk, and does not make the call fail.
+  public var rollback: ApplicationRollbackRequest {
+    get {_storage._rollback ?? ApplicationRollbackRequest()}
+    set {_uniqueStorage()._rollback = newValue}
+  }
+  /// Returns true if `rollback` has been explicitly set.
+  public var hasRollback: Bool {_storage._rollback != nil}
+  /// Clears the value of `rollback`. Subsequent reads from it will return its default value.
+  public mutating func clearRollback() {_uniqueStorage()._rollback = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -880,7 +826,7 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// The services that would be unavailable for a time; empty if there is no downtime.
   public var downtime: [ApplicationDowntime] = []
 
-  /// Warnings about the images, such as a tag that has moved.
+  /// Warnings, such as a tag that has moved, or an earlier scale or stop that remains in effect.
   public var warnings: [String] = []
 
   /// The settings with which the app could control its node, and which it does not have yet.
@@ -888,6 +834,9 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
 
   /// Whether the app's definition, images and placement would stay as they are.
   public var unchanged: Bool = false
+
+  /// For a rollback: a sentence that says which data a newer version may have migrated. Empty if there is no such risk.
+  public var migrationRisk: String = String()
 
   /// The ports and host names that would become public on a node.
   public var publicPorts: [ApplicationPortChange] = []
@@ -992,58 +941,9 @@ public nonisolated struct ApplicationWhyResponse: Sendable {
 
 fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1"
 
-nonisolated extension ApplicationInfoRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ApplicationInfoRequest, rhs: ApplicationInfoRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ApplicationInfoResponse, rhs: ApplicationInfoResponse) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}commit\0\u{2}\u{2}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{4}c\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}commit\0\u{2}\u{2}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1052,8 +952,6 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
-      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
@@ -1067,6 +965,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       case 121: try { try decoder.decodeRepeatedStringField(value: &self.onlyServices) }()
       case 122: try { try decoder.decodeSingularBoolField(value: &self.startStopped) }()
+      case 123: try { try decoder.decodeRepeatedStringField(value: &self.statedReplicas) }()
       default: break
       }
     }
@@ -1079,12 +978,6 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     // https://github.com/apple/swift-protobuf/issues/1182
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if !self.labels.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 2)
-    }
-    if !self.services.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.services, fieldNumber: 3)
     }
     if self.keepImages != false {
       try visitor.visitSingularBoolField(value: self.keepImages, fieldNumber: 100)
@@ -1125,13 +1018,14 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if self.startStopped != false {
       try visitor.visitSingularBoolField(value: self.startStopped, fieldNumber: 122)
     }
+    if !self.statedReplicas.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.statedReplicas, fieldNumber: 123)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationCreateRequest, rhs: ApplicationCreateRequest) -> Bool {
     if lhs.name != rhs.name {return false}
-    if lhs.labels != rhs.labels {return false}
-    if lhs.services != rhs.services {return false}
     if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
@@ -1144,6 +1038,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.secrets != rhs.secrets {return false}
     if lhs.onlyServices != rhs.onlyServices {return false}
     if lhs.startStopped != rhs.startStopped {return false}
+    if lhs.statedReplicas != rhs.statedReplicas {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -1152,7 +1047,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0\u{3}resting_state\0")
 
   fileprivate class _StorageClass {
     var _slot: String = String()
@@ -1167,6 +1062,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
     var _image: String = String()
     var _result: ApplicationResult? = nil
     var _version: String = String()
+    var _restingState: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1189,6 +1085,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       _image = source._image
       _result = source._result
       _version = source._version
+      _restingState = source._restingState
     }
   }
 
@@ -1219,6 +1116,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._image) }()
         case 11: try { try decoder.decodeSingularMessageField(value: &_storage._result) }()
         case 12: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
+        case 13: try { try decoder.decodeSingularStringField(value: &_storage._restingState) }()
         default: break
         }
       }
@@ -1267,6 +1165,9 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       if !_storage._version.isEmpty {
         try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 12)
       }
+      if !_storage._restingState.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._restingState, fieldNumber: 13)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1288,6 +1189,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
         if _storage._image != rhs_storage._image {return false}
         if _storage._result != rhs_storage._result {return false}
         if _storage._version != rhs_storage._version {return false}
+        if _storage._restingState != rhs_storage._restingState {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1353,7 +1255,7 @@ nonisolated extension ApplicationResult: SwiftProtobuf.Message, SwiftProtobuf._M
 }
 
 nonisolated extension ApplicationResult.Outcome: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0FAILED\0\u{1}SUCCEEDED\0\u{1}ROLLED_BACK\0\u{1}PAUSED\0\u{1}WAITING_FOR_NODE\0\u{1}SUPERSEDED\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0FAILED\0\u{1}SUCCEEDED\0\u{1}ROLLED_BACK\0\u{1}STOPPED\0\u{1}WAITING_FOR_NODE\0\u{1}SUPERSEDED\0")
 }
 
 nonisolated extension ApplicationResult.URL: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
@@ -1547,7 +1449,7 @@ nonisolated extension ApplicationListRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".App"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0\u{3}image_updates\0\u{1}version\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}updating\0\u{1}failure\0\u{3}image_updates\0\u{1}version\0\u{3}waiting_for_node\0\u{3}recent_errors\0\u{3}recent_requests\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1555,10 +1457,13 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
     var _labels: [String] = []
     var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
     var _definition: ApplicationCreateRequest? = nil
-    var _rollout: ApplicationRollout? = nil
-    var _rollbackReason: String = String()
+    var _updating: Bool = false
+    var _failure: ApplicationDeployFailure? = nil
     var _imageUpdates: [String] = []
     var _version: UInt32 = 0
+    var _waitingForNode: Bool = false
+    var _recentErrors: UInt32 = 0
+    var _recentRequests: UInt32 = 0
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1574,10 +1479,13 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       _labels = source._labels
       _createdAt = source._createdAt
       _definition = source._definition
-      _rollout = source._rollout
-      _rollbackReason = source._rollbackReason
+      _updating = source._updating
+      _failure = source._failure
       _imageUpdates = source._imageUpdates
       _version = source._version
+      _waitingForNode = source._waitingForNode
+      _recentErrors = source._recentErrors
+      _recentRequests = source._recentRequests
     }
   }
 
@@ -1601,10 +1509,13 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         case 100: try { try decoder.decodeRepeatedStringField(value: &_storage._labels) }()
         case 101: try { try decoder.decodeSingularMessageField(value: &_storage._createdAt) }()
         case 102: try { try decoder.decodeSingularMessageField(value: &_storage._definition) }()
-        case 103: try { try decoder.decodeSingularMessageField(value: &_storage._rollout) }()
-        case 104: try { try decoder.decodeSingularStringField(value: &_storage._rollbackReason) }()
+        case 103: try { try decoder.decodeSingularBoolField(value: &_storage._updating) }()
+        case 104: try { try decoder.decodeSingularMessageField(value: &_storage._failure) }()
         case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._imageUpdates) }()
         case 106: try { try decoder.decodeSingularUInt32Field(value: &_storage._version) }()
+        case 107: try { try decoder.decodeSingularBoolField(value: &_storage._waitingForNode) }()
+        case 108: try { try decoder.decodeSingularUInt32Field(value: &_storage._recentErrors) }()
+        case 109: try { try decoder.decodeSingularUInt32Field(value: &_storage._recentRequests) }()
         default: break
         }
       }
@@ -1632,17 +1543,26 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       try { if let v = _storage._definition {
         try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
       } }()
-      try { if let v = _storage._rollout {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 103)
-      } }()
-      if !_storage._rollbackReason.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._rollbackReason, fieldNumber: 104)
+      if _storage._updating != false {
+        try visitor.visitSingularBoolField(value: _storage._updating, fieldNumber: 103)
       }
+      try { if let v = _storage._failure {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 104)
+      } }()
       if !_storage._imageUpdates.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._imageUpdates, fieldNumber: 105)
       }
       if _storage._version != 0 {
         try visitor.visitSingularUInt32Field(value: _storage._version, fieldNumber: 106)
+      }
+      if _storage._waitingForNode != false {
+        try visitor.visitSingularBoolField(value: _storage._waitingForNode, fieldNumber: 107)
+      }
+      if _storage._recentErrors != 0 {
+        try visitor.visitSingularUInt32Field(value: _storage._recentErrors, fieldNumber: 108)
+      }
+      if _storage._recentRequests != 0 {
+        try visitor.visitSingularUInt32Field(value: _storage._recentRequests, fieldNumber: 109)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -1658,10 +1578,13 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
         if _storage._labels != rhs_storage._labels {return false}
         if _storage._createdAt != rhs_storage._createdAt {return false}
         if _storage._definition != rhs_storage._definition {return false}
-        if _storage._rollout != rhs_storage._rollout {return false}
-        if _storage._rollbackReason != rhs_storage._rollbackReason {return false}
+        if _storage._updating != rhs_storage._updating {return false}
+        if _storage._failure != rhs_storage._failure {return false}
         if _storage._imageUpdates != rhs_storage._imageUpdates {return false}
         if _storage._version != rhs_storage._version {return false}
+        if _storage._waitingForNode != rhs_storage._waitingForNode {return false}
+        if _storage._recentErrors != rhs_storage._recentErrors {return false}
+        if _storage._recentRequests != rhs_storage._recentRequests {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1671,9 +1594,9 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
   }
 }
 
-nonisolated extension ApplicationRollout: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Rollout"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}reason\0")
+nonisolated extension ApplicationDeployFailure: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".DeployFailure"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}outcome\0\u{1}reason\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1681,7 +1604,7 @@ nonisolated extension ApplicationRollout: SwiftProtobuf.Message, SwiftProtobuf._
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.state) }()
+      case 1: try { try decoder.decodeSingularEnumField(value: &self.outcome) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.reason) }()
       default: break
       }
@@ -1689,8 +1612,8 @@ nonisolated extension ApplicationRollout: SwiftProtobuf.Message, SwiftProtobuf._
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.state.isEmpty {
-      try visitor.visitSingularStringField(value: self.state, fieldNumber: 1)
+    if self.outcome != .failed {
+      try visitor.visitSingularEnumField(value: self.outcome, fieldNumber: 1)
     }
     if !self.reason.isEmpty {
       try visitor.visitSingularStringField(value: self.reason, fieldNumber: 2)
@@ -1698,51 +1621,12 @@ nonisolated extension ApplicationRollout: SwiftProtobuf.Message, SwiftProtobuf._
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: ApplicationRollout, rhs: ApplicationRollout) -> Bool {
-    if lhs.state != rhs.state {return false}
+  public static func ==(lhs: ApplicationDeployFailure, rhs: ApplicationDeployFailure) -> Bool {
+    if lhs.outcome != rhs.outcome {return false}
     if lhs.reason != rhs.reason {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
-}
-
-nonisolated extension ApplicationRolloutRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".RolloutRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}change\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeSingularEnumField(value: &self.change) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if self.change != .pause {
-      try visitor.visitSingularEnumField(value: self.change, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: ApplicationRolloutRequest, rhs: ApplicationRolloutRequest) -> Bool {
-    if lhs.name != rhs.name {return false}
-    if lhs.change != rhs.change {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension ApplicationRolloutRequest.Change: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0PAUSE\0\u{1}RESUME\0\u{1}UNDO\0")
 }
 
 nonisolated extension ApplicationHistoryRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
@@ -1896,7 +1780,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RollbackRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}allow_empty_volumes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}allow_empty_volumes\0\u{3}allow_migrated_data\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1907,6 +1791,7 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.version) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.allowMigratedData) }()
       default: break
       }
     }
@@ -1922,6 +1807,9 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
     if self.allowEmptyVolumes != false {
       try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 3)
     }
+    if self.allowMigratedData != false {
+      try visitor.visitSingularBoolField(value: self.allowMigratedData, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1929,6 +1817,7 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
     if lhs.name != rhs.name {return false}
     if lhs.version != rhs.version {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
+    if lhs.allowMigratedData != rhs.allowMigratedData {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2160,7 +2049,7 @@ nonisolated extension ApplicationStartRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0")
 
   fileprivate class _StorageClass {
     var _create: ApplicationCreateRequest? = nil
@@ -2168,6 +2057,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     var _delete: ApplicationDeleteRequest? = nil
     var _beforeImport: Bool = false
     var _emptySecrets: [String] = []
+    var _rollback: ApplicationRollbackRequest? = nil
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -2183,6 +2073,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       _delete = source._delete
       _beforeImport = source._beforeImport
       _emptySecrets = source._emptySecrets
+      _rollback = source._rollback
     }
   }
 
@@ -2206,6 +2097,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
         case 3: try { try decoder.decodeSingularMessageField(value: &_storage._delete) }()
         case 4: try { try decoder.decodeSingularBoolField(value: &_storage._beforeImport) }()
         case 5: try { try decoder.decodeRepeatedStringField(value: &_storage._emptySecrets) }()
+        case 6: try { try decoder.decodeSingularMessageField(value: &_storage._rollback) }()
         default: break
         }
       }
@@ -2233,6 +2125,9 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       if !_storage._emptySecrets.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._emptySecrets, fieldNumber: 5)
       }
+      try { if let v = _storage._rollback {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+      } }()
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -2247,6 +2142,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
         if _storage._delete != rhs_storage._delete {return false}
         if _storage._beforeImport != rhs_storage._beforeImport {return false}
         if _storage._emptySecrets != rhs_storage._emptySecrets {return false}
+        if _storage._rollback != rhs_storage._rollback {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -2303,7 +2199,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{4}\u{4}public_ports\0\u{3}closed_ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{4}\u{3}public_ports\0\u{3}closed_ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2317,6 +2213,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.newPrivileges) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.unchanged) }()
+      case 7: try { try decoder.decodeSingularStringField(value: &self.migrationRisk) }()
       case 10: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
       case 11: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
       default: break
@@ -2343,6 +2240,9 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if self.unchanged != false {
       try visitor.visitSingularBoolField(value: self.unchanged, fieldNumber: 6)
     }
+    if !self.migrationRisk.isEmpty {
+      try visitor.visitSingularStringField(value: self.migrationRisk, fieldNumber: 7)
+    }
     if !self.publicPorts.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.publicPorts, fieldNumber: 10)
     }
@@ -2359,6 +2259,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.warnings != rhs.warnings {return false}
     if lhs.newPrivileges != rhs.newPrivileges {return false}
     if lhs.unchanged != rhs.unchanged {return false}
+    if lhs.migrationRisk != rhs.migrationRisk {return false}
     if lhs.publicPorts != rhs.publicPorts {return false}
     if lhs.closedPorts != rhs.closedPorts {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}

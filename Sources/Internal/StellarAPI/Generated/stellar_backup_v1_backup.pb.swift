@@ -135,7 +135,7 @@ public nonisolated struct BackupSetupResponse: Sendable {
   /// What backups do not cover, and the nodes that could not be tested.
   public var warnings: [String] = []
 
-  /// The options that now apply. Version 0.4.0 has none.
+  /// The options that now apply.
   public var options: BackupOptions {
     get {_options ?? BackupOptions()}
     set {_options = newValue}
@@ -269,7 +269,7 @@ public nonisolated struct BackupInfo: Sendable {
   /// The size of its data in bytes, before compression and deduplication.
   public var size: UInt64 = 0
 
-  /// The data that it has. Version 0.4.0 recorded neither this nor the next two fields.
+  /// The data that it has.
   public var parts: [BackupPart] = []
 
   /// The data that could not be saved, such as "volume shop.db".
@@ -326,7 +326,7 @@ public nonisolated struct BackupListResponse: Sendable {
   /// What backups do not cover, and why the last one failed.
   public var warnings: [String] = []
 
-  /// The current options. Version 0.4.0 has none.
+  /// The current options.
   public var options: BackupOptions {
     get {_options ?? BackupOptions()}
     set {_options = newValue}
@@ -408,6 +408,9 @@ public nonisolated struct BackupRestoreSummary: Sendable {
 
   /// Why it cannot be undone; empty if it can.
   public var irreversible: String = String()
+
+  /// The nodes with the current data that are unreachable. An undo works only once they are back.
+  public var undoNeedsNodes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1055,7 +1058,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreSummary"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{1}irreversible\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{1}irreversible\0\u{3}undo_needs_nodes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1071,6 +1074,7 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
       case 6: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.discardsWrites) }()
       case 8: try { try decoder.decodeSingularStringField(value: &self.irreversible) }()
+      case 9: try { try decoder.decodeRepeatedStringField(value: &self.undoNeedsNodes) }()
       default: break
       }
     }
@@ -1105,6 +1109,9 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if !self.irreversible.isEmpty {
       try visitor.visitSingularStringField(value: self.irreversible, fieldNumber: 8)
     }
+    if !self.undoNeedsNodes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.undoNeedsNodes, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1117,6 +1124,7 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.warnings != rhs.warnings {return false}
     if lhs.discardsWrites != rhs.discardsWrites {return false}
     if lhs.irreversible != rhs.irreversible {return false}
+    if lhs.undoNeedsNodes != rhs.undoNeedsNodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -44,10 +44,10 @@ public nonisolated struct ElementPeer: Sendable {
   /// The node cannot run containers, and cannot record that in the store because its disk is full.
   public var unfit: Bool = false
 
-  /// In a secured cluster: the node's signature over its name, its host and the preceding bytes. Always encoded last.
+  /// The node's signature over its name, its host and the preceding bytes. Always encoded last.
   public var proof: Data = Data()
 
-  /// Increases with each release that adds settings which earlier ones cannot read. Version 0.4.0 has level 0.
+  /// Increases with each release that adds settings which earlier ones cannot read.
   public var featureLevel: UInt32 = 0
 
   /// Why the node's replica statuses may be out of date: 1 if it cannot list its containers, 2 if it cannot write to its disk.

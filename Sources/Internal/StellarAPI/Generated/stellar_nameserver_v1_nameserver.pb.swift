@@ -97,29 +97,6 @@ public nonisolated enum NameserverRecordType: SwiftProtobuf.Enum, Swift.CaseIter
 
 }
 
-public nonisolated struct NameserverInfoRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NameserverInfoResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Always `stellar.services.nameserver.v1`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 /// A DNS record that a user added, or that Stellar generated for a replica.
 public nonisolated struct NameserverRecord: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -136,21 +113,10 @@ public nonisolated struct NameserverRecord: Sendable {
   /// The record's data. RecordType describes the format for each type.
   public var value: String = String()
 
-  /// The SRV options in the original Stellar's format: JSON with the type URL
-  /// `stellar.io/services/nameserver/types.SRVOptions`. Create ignores this field if `srv` is set.
-  public var options: SwiftProtobuf.Google_Protobuf_Any {
-    get {_options ?? SwiftProtobuf.Google_Protobuf_Any()}
-    set {_options = newValue}
-  }
-  /// Returns true if `options` has been explicitly set.
-  public var hasOptions: Bool {self._options != nil}
-  /// Clears the value of `options`. Subsequent reads from it will return its default value.
-  public mutating func clearOptions() {self._options = nil}
-
   /// How long clients may cache the record, in seconds. The default, 0, disables caching.
   public var ttl: UInt32 = 0
 
-  /// The options of an SRV record; ignored for other types. DNS serves an SRV record only if this or `options` is set.
+  /// The options of an SRV record; ignored for other types. DNS serves an SRV record only if this is set.
   public var srv: NameserverSRVOptions {
     get {_srv ?? NameserverSRVOptions()}
     set {_srv = newValue}
@@ -164,7 +130,6 @@ public nonisolated struct NameserverRecord: Sendable {
 
   public init() {}
 
-  fileprivate var _options: SwiftProtobuf.Google_Protobuf_Any? = nil
   fileprivate var _srv: NameserverSRVOptions? = nil
 }
 
@@ -204,9 +169,6 @@ public nonisolated struct NameserverLookupRequest: Sendable {
   /// The exact name, such as `shop.web.0.stellar`. Case is ignored, and wildcards are not expanded.
   public var query: String = String()
 
-  /// If true, SRV records have their options only in `srv`. Otherwise, they are also in `options`.
-  public var typed: Bool = false
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -232,9 +194,6 @@ public nonisolated struct NameserverListRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
-
-  /// If true, SRV records have their options only in `srv`. Otherwise, they are also in `options`.
-  public var typed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -358,58 +317,9 @@ nonisolated extension NameserverRecordType: SwiftProtobuf._ProtoNameProviding {
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}A\0\u{1}CNAME\0\u{1}MX\0\u{1}TXT\0\u{1}SRV\0\u{1}AAAA\0\u{1}CAA\0")
 }
 
-nonisolated extension NameserverInfoRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NameserverInfoRequest, rhs: NameserverInfoRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NameserverInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NameserverInfoResponse, rhs: NameserverInfoResponse) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
 nonisolated extension NameserverRecord: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Record"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}type\0\u{1}name\0\u{1}value\0\u{1}options\0\u{2}`\u{1}ttl\0\u{1}srv\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}type\0\u{1}name\0\u{1}value\0\u{1}ttl\0\u{1}srv\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -420,9 +330,8 @@ nonisolated extension NameserverRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 1: try { try decoder.decodeSingularEnumField(value: &self.type) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.value) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._options) }()
-      case 100: try { try decoder.decodeSingularUInt32Field(value: &self.ttl) }()
-      case 101: try { try decoder.decodeSingularMessageField(value: &self._srv) }()
+      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.ttl) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._srv) }()
       default: break
       }
     }
@@ -442,14 +351,11 @@ nonisolated extension NameserverRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.value.isEmpty {
       try visitor.visitSingularStringField(value: self.value, fieldNumber: 3)
     }
-    try { if let v = self._options {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
     if self.ttl != 0 {
-      try visitor.visitSingularUInt32Field(value: self.ttl, fieldNumber: 100)
+      try visitor.visitSingularUInt32Field(value: self.ttl, fieldNumber: 4)
     }
     try { if let v = self._srv {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
     } }()
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -458,7 +364,6 @@ nonisolated extension NameserverRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.type != rhs.type {return false}
     if lhs.name != rhs.name {return false}
     if lhs.value != rhs.value {return false}
-    if lhs._options != rhs._options {return false}
     if lhs.ttl != rhs.ttl {return false}
     if lhs._srv != rhs._srv {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -518,7 +423,7 @@ nonisolated extension NameserverSRVOptions: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension NameserverLookupRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LookupRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}query\0\u{2}c\u{1}typed\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}query\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -527,7 +432,6 @@ nonisolated extension NameserverLookupRequest: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.query) }()
-      case 100: try { try decoder.decodeSingularBoolField(value: &self.typed) }()
       default: break
       }
     }
@@ -537,15 +441,11 @@ nonisolated extension NameserverLookupRequest: SwiftProtobuf.Message, SwiftProto
     if !self.query.isEmpty {
       try visitor.visitSingularStringField(value: self.query, fieldNumber: 1)
     }
-    if self.typed != false {
-      try visitor.visitSingularBoolField(value: self.typed, fieldNumber: 100)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NameserverLookupRequest, rhs: NameserverLookupRequest) -> Bool {
     if lhs.query != rhs.query {return false}
-    if lhs.typed != rhs.typed {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -588,29 +488,18 @@ nonisolated extension NameserverLookupResponse: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension NameserverListRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}d\u{1}typed\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 100: try { try decoder.decodeSingularBoolField(value: &self.typed) }()
-      default: break
-      }
-    }
+    // Load everything into unknown fields
+    while try decoder.nextFieldNumber() != nil {}
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if self.typed != false {
-      try visitor.visitSingularBoolField(value: self.typed, fieldNumber: 100)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NameserverListRequest, rhs: NameserverListRequest) -> Bool {
-    if lhs.typed != rhs.typed {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Node subnets, container IP addresses, routes and published ports.
+/// Node subnets, container IP addresses and published ports.
 
 public import SwiftProtobuf
 
@@ -20,58 +20,6 @@ public import SwiftProtobuf
 fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobuf.ProtobufAPIVersionCheck {
   struct _2: SwiftProtobuf.ProtobufAPIVersion_2 {}
   typealias Version = _2
-}
-
-public nonisolated struct NetworkInfoRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NetworkInfoResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Always `stellar.services.network.v1`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NetworkAllocateSubnetRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Required. The node's name. A node other than the called one must already have a subnet.
-  public var node: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NetworkAllocateSubnetResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The node's subnet, such as `172.16.4.0/22`.
-  public var subnetCidr: String = String()
-
-  /// The node name from the request.
-  public var node: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
 }
 
 public nonisolated struct NetworkGetSubnetRequest: Sendable {
@@ -94,73 +42,6 @@ public nonisolated struct NetworkGetSubnetResponse: Sendable {
 
   /// The node's subnet, such as `172.16.4.0/22`.
   public var subnetCidr: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The fields are ignored, because DeallocateSubnet is not implemented.
-public nonisolated struct NetworkDeallocateSubnetRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var subnetCidr: String = String()
-
-  public var node: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// A part of the cluster's network that one node can claim for its containers.
-public nonisolated struct NetworkSubnet: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The subnet, such as `172.16.4.0/22`.
-  public var cidr: String = String()
-
-  /// The address of the node's bridge: the network address plus one, such as `172.16.4.1`.
-  public var gateway: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The field is ignored, because Configure is not implemented.
-public nonisolated struct NetworkConfigureRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var subnet: NetworkSubnet {
-    get {_subnet ?? NetworkSubnet()}
-    set {_subnet = newValue}
-  }
-  /// Returns true if `subnet` has been explicitly set.
-  public var hasSubnet: Bool {self._subnet != nil}
-  /// Clears the value of `subnet`. Subsequent reads from it will return its default value.
-  public mutating func clearSubnet() {self._subnet = nil}
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _subnet: NetworkSubnet? = nil
-}
-
-public nonisolated struct NetworkSubnetsResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Sorted by address. To see which node has which subnet, call Overview.
-  public var subnets: [NetworkSubnet] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -251,69 +132,6 @@ public nonisolated struct NetworkReleaseIPRequest: Sendable {
   public init() {}
 }
 
-public nonisolated struct NetworkAddRouteRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The destination IPv4 network, such as `10.8.0.0/24`. An existing route to it is replaced. It cannot contain a
-  /// node's address, or overlap a node's subnet, the nodes' own network or a reserved range such as loopback.
-  public var cidr: String = String()
-
-  /// The IPv4 address of the next hop.
-  public var target: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NetworkDeleteRouteRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The route's destination, as passed to AddRoute. It is not an error if there is no such route.
-  public var cidr: String = String()
-
-  /// Ignored. The route is looked up by `cidr`.
-  public var target: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// A route to a node's subnet, or a static route.
-public nonisolated struct NetworkRoute: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The destination network, such as `172.16.4.0/22`.
-  public var cidr: String = String()
-
-  /// The IPv4 address of the node that has the subnet, or the next hop of a static route.
-  public var target: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct NetworkRoutesResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Sorted by destination.
-  public var routes: [NetworkRoute] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 public nonisolated struct NetworkPortsRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -371,7 +189,7 @@ public nonisolated struct NetworkPortsResponse: Sendable {
 
   public var ports: [NetworkServicePort] = []
 
-  /// Unset if the request has no change, or if the called node runs version 0.4.0.
+  /// Unset if the request has no change.
   public var preview: NetworkPortPreview {
     get {_preview ?? NetworkPortPreview()}
     set {_preview = newValue}
@@ -467,20 +285,11 @@ public nonisolated struct NetworkOverviewResponse: Sendable {
   /// How the called node reaches containers on other nodes: routes or wireguard.
   public var overlay: String = String()
 
-  /// Obsolete. Only version 0.4.0 sets this field.
-  public var vxlanID: UInt32 = 0
-
-  /// Obsolete. Only version 0.4.0 sets this field.
-  public var vxlanPort: UInt32 = 0
-
   /// The MTU between nodes, in bytes; 0 if only the network interface limits it.
   public var mtu: UInt32 = 0
 
   /// Sorted by subnet, with disputed claims last.
   public var claims: [NetworkClaim] = []
-
-  /// The static routes that users added.
-  public var added: [NetworkRouteState] = []
 
   /// Why the called node cannot start containers yet; empty if it can.
   public var waiting: String = String()
@@ -573,120 +382,6 @@ public nonisolated struct NetworkRouteState: Sendable {
 
 fileprivate nonisolated let _protobuf_package = "stellar.services.network.v1"
 
-nonisolated extension NetworkInfoRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkInfoRequest, rhs: NetworkInfoRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkInfoResponse, rhs: NetworkInfoResponse) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkAllocateSubnetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AllocateSubnetRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkAllocateSubnetRequest, rhs: NetworkAllocateSubnetRequest) -> Bool {
-    if lhs.node != rhs.node {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkAllocateSubnetResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AllocateSubnetResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}subnet_cidr\0\u{1}node\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.subnetCidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.subnetCidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.subnetCidr, fieldNumber: 1)
-    }
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkAllocateSubnetResponse, rhs: NetworkAllocateSubnetResponse) -> Bool {
-    if lhs.subnetCidr != rhs.subnetCidr {return false}
-    if lhs.node != rhs.node {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
 nonisolated extension NetworkGetSubnetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GetSubnetRequest"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
@@ -742,140 +437,6 @@ nonisolated extension NetworkGetSubnetResponse: SwiftProtobuf.Message, SwiftProt
 
   public static func ==(lhs: NetworkGetSubnetResponse, rhs: NetworkGetSubnetResponse) -> Bool {
     if lhs.subnetCidr != rhs.subnetCidr {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkDeallocateSubnetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".DeallocateSubnetRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}subnet_cidr\0\u{1}node\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.subnetCidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.subnetCidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.subnetCidr, fieldNumber: 1)
-    }
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkDeallocateSubnetRequest, rhs: NetworkDeallocateSubnetRequest) -> Bool {
-    if lhs.subnetCidr != rhs.subnetCidr {return false}
-    if lhs.node != rhs.node {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkSubnet: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Subnet"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cidr\0\u{1}gateway\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.cidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.gateway) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.cidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.cidr, fieldNumber: 1)
-    }
-    if !self.gateway.isEmpty {
-      try visitor.visitSingularStringField(value: self.gateway, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkSubnet, rhs: NetworkSubnet) -> Bool {
-    if lhs.cidr != rhs.cidr {return false}
-    if lhs.gateway != rhs.gateway {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkConfigureRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ConfigureRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}subnet\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._subnet) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._subnet {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkConfigureRequest, rhs: NetworkConfigureRequest) -> Bool {
-    if lhs._subnet != rhs._subnet {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkSubnetsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".SubnetsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}subnets\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.subnets) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.subnets.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.subnets, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkSubnetsResponse, rhs: NetworkSubnetsResponse) -> Bool {
-    if lhs.subnets != rhs.subnets {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1056,141 +617,6 @@ nonisolated extension NetworkReleaseIPRequest: SwiftProtobuf.Message, SwiftProto
     if lhs.id != rhs.id {return false}
     if lhs.ip != rhs.ip {return false}
     if lhs.node != rhs.node {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkAddRouteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AddRouteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cidr\0\u{1}target\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.cidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.target) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.cidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.cidr, fieldNumber: 1)
-    }
-    if !self.target.isEmpty {
-      try visitor.visitSingularStringField(value: self.target, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkAddRouteRequest, rhs: NetworkAddRouteRequest) -> Bool {
-    if lhs.cidr != rhs.cidr {return false}
-    if lhs.target != rhs.target {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkDeleteRouteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".DeleteRouteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cidr\0\u{1}target\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.cidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.target) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.cidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.cidr, fieldNumber: 1)
-    }
-    if !self.target.isEmpty {
-      try visitor.visitSingularStringField(value: self.target, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkDeleteRouteRequest, rhs: NetworkDeleteRouteRequest) -> Bool {
-    if lhs.cidr != rhs.cidr {return false}
-    if lhs.target != rhs.target {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkRoute: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Route"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cidr\0\u{1}target\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.cidr) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.target) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.cidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.cidr, fieldNumber: 1)
-    }
-    if !self.target.isEmpty {
-      try visitor.visitSingularStringField(value: self.target, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkRoute, rhs: NetworkRoute) -> Bool {
-    if lhs.cidr != rhs.cidr {return false}
-    if lhs.target != rhs.target {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension NetworkRoutesResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".RoutesResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}routes\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.routes) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.routes.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.routes, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: NetworkRoutesResponse, rhs: NetworkRoutesResponse) -> Bool {
-    if lhs.routes != rhs.routes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1450,7 +876,7 @@ nonisolated extension NetworkOverviewRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".OverviewResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}network\0\u{1}overlay\0\u{3}vxlan_id\0\u{3}vxlan_port\0\u{1}mtu\0\u{1}claims\0\u{1}added\0\u{1}waiting\0\u{1}foreign\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}network\0\u{1}overlay\0\u{2}\u{3}mtu\0\u{1}claims\0\u{2}\u{2}waiting\0\u{1}foreign\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1461,11 +887,8 @@ nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProto
       case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.network) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.overlay) }()
-      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.vxlanID) }()
-      case 5: try { try decoder.decodeSingularUInt32Field(value: &self.vxlanPort) }()
       case 6: try { try decoder.decodeSingularUInt32Field(value: &self.mtu) }()
       case 7: try { try decoder.decodeRepeatedMessageField(value: &self.claims) }()
-      case 8: try { try decoder.decodeRepeatedMessageField(value: &self.added) }()
       case 9: try { try decoder.decodeSingularStringField(value: &self.waiting) }()
       case 10: try { try decoder.decodeRepeatedStringField(value: &self.foreign) }()
       default: break
@@ -1483,20 +906,11 @@ nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProto
     if !self.overlay.isEmpty {
       try visitor.visitSingularStringField(value: self.overlay, fieldNumber: 3)
     }
-    if self.vxlanID != 0 {
-      try visitor.visitSingularUInt32Field(value: self.vxlanID, fieldNumber: 4)
-    }
-    if self.vxlanPort != 0 {
-      try visitor.visitSingularUInt32Field(value: self.vxlanPort, fieldNumber: 5)
-    }
     if self.mtu != 0 {
       try visitor.visitSingularUInt32Field(value: self.mtu, fieldNumber: 6)
     }
     if !self.claims.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.claims, fieldNumber: 7)
-    }
-    if !self.added.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.added, fieldNumber: 8)
     }
     if !self.waiting.isEmpty {
       try visitor.visitSingularStringField(value: self.waiting, fieldNumber: 9)
@@ -1511,11 +925,8 @@ nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.node != rhs.node {return false}
     if lhs.network != rhs.network {return false}
     if lhs.overlay != rhs.overlay {return false}
-    if lhs.vxlanID != rhs.vxlanID {return false}
-    if lhs.vxlanPort != rhs.vxlanPort {return false}
     if lhs.mtu != rhs.mtu {return false}
     if lhs.claims != rhs.claims {return false}
-    if lhs.added != rhs.added {return false}
     if lhs.waiting != rhs.waiting {return false}
     if lhs.foreign != rhs.foreign {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}

@@ -292,9 +292,6 @@ public nonisolated struct PeerAppOutcome: Sendable {
   /// The nodes' platforms on which each pulled image can run.
   public var imagePlatforms: Dictionary<String,PeerAppPlatforms> = [:]
 
-  /// From Prepare: whether the node can mount content images. Version 0.4.0 cannot.
-  public var mountsContent: Bool = false
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -473,7 +470,7 @@ nonisolated extension PeerAppWrite: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppNewestResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{3}records\0\u{c}\u{1}\u{1}\u{c}\u{2}\u{1}")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{3}records\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -648,7 +645,7 @@ nonisolated extension PeerAppPrepareRequest.Image: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerAppApplyRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppApplyRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}requested\0\u{2}\u{2}records\0\u{c}\u{1}\u{1}\u{c}\u{3}\u{1}")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}requested\0\u{2}\u{2}records\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -806,7 +803,7 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppOutcome"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0\u{3}image_platforms\0\u{4}\u{8}mounts_content\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0\u{3}image_platforms\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -819,7 +816,6 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.statuses) }()
       case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: &self.imageVolumes) }()
       case 7: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: &self.imagePlatforms) }()
-      case 15: try { try decoder.decodeSingularBoolField(value: &self.mountsContent) }()
       default: break
       }
     }
@@ -845,9 +841,6 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.imagePlatforms.isEmpty {
       try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: self.imagePlatforms, fieldNumber: 7)
     }
-    if self.mountsContent != false {
-      try visitor.visitSingularBoolField(value: self.mountsContent, fieldNumber: 15)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -857,7 +850,6 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs.statuses != rhs.statuses {return false}
     if lhs.imageVolumes != rhs.imageVolumes {return false}
     if lhs.imagePlatforms != rhs.imagePlatforms {return false}
-    if lhs.mountsContent != rhs.mountsContent {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

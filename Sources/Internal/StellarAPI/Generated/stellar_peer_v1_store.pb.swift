@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Replication of the store between daemons. Clients use stellar.services.datastore.v1.
+/// Replication of the store between daemons.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials

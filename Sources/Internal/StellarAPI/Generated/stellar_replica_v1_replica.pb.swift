@@ -210,7 +210,7 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   /// Clears the value of `run`. Subsequent reads from it will return its default value.
   public mutating func clearRun() {self._run = nil}
 
-  /// For an event: its type, such as `rollback_started` (Docs/Guides/Scripting.md). Empty if version 0.4.0 recorded it.
+  /// For an event: its type, such as `rollback_started` (Docs/Guides/Scripting.md).
   public var eventType: String = String()
 
   /// For an event: the values that belong to its type.
@@ -285,7 +285,7 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// Runs the command in a temporary container of this image. Leave name empty.
   public var image: String = String()
 
-  /// In a temporary container, passes `command` to the entrypoint of the service or image. Version 0.4.0 ignores it.
+  /// In a temporary container, passes `command` to the entrypoint of the service or image.
   public var keepEntrypoint: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

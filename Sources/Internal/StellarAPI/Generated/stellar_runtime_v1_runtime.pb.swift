@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// The containers and images of the called node.
+/// The messages that describe replicas and images.
 
 public import SwiftProtobuf
 
@@ -26,7 +26,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
 public nonisolated enum RuntimeProtocol: SwiftProtobuf.Enum, Swift.CaseIterable {
   public typealias RawValue = Int
 
-  /// Selects the default: HTTP if the endpoint has a host, otherwise TCP. Never set in responses.
+  /// Never set.
   case unknown // = 0
 
   /// A TCP port that is announced in DNS.
@@ -73,139 +73,6 @@ public nonisolated enum RuntimeProtocol: SwiftProtobuf.Enum, Swift.CaseIterable 
 
 }
 
-public nonisolated struct RuntimeInfoRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeInfoResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Always `stellar.services.runtime.v1`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeContainersRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// containerd filters, such as `labels."stellar.io/application"=="shop"`. A container must match at least one. Empty
-  /// lists all containers.
-  public var filters: [String] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeContainersResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Sorted by ID.
-  public var containers: [RuntimeContainer] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeContainerRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The ID of a container on the called node, such as `shop.web.0`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeContainerResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var container: RuntimeContainer {
-    get {_container ?? RuntimeContainer()}
-    set {_container = newValue}
-  }
-  /// Returns true if `container` has been explicitly set.
-  public var hasContainer: Bool {self._container != nil}
-  /// Clears the value of `container`. Subsequent reads from it will return its default value.
-  public mutating func clearContainer() {self._container = nil}
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _container: RuntimeContainer? = nil
-}
-
-public nonisolated struct RuntimeImagesRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeImagesResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Sorted by name.
-  public var images: [RuntimeImage] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeDeleteContainerRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The ID of a replica on the called node, such as `shop.web.0`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeRestartContainerRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The ID of a replica on any node, such as `shop.web.0`.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 /// An image that is stored on the node.
 public nonisolated struct RuntimeImage: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -239,267 +106,28 @@ public nonisolated struct RuntimeImage: Sendable {
   fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
-public nonisolated struct RuntimePullImageRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The image reference, such as `redis:alpine` or `redis@sha256:…`.
-  public var image: String = String()
-
-  /// The containerd snapshotter to unpack the image for. Defaults to `overlayfs`.
-  public var snapshotter: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The progress of a whole image, or of one part of it: an index, manifest, configuration or layer.
-public nonisolated struct RuntimePullProgress: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The digest of the part, or the image reference if the message is about the whole image.
-  public var ref: String = String()
-
-  /// resolving, "waiting for the registry", resolved, waiting, downloading, exists, downloaded, unpacking or done.
-  public var status: String = String()
-
-  /// The number of bytes downloaded so far.
-  public var offset: Int64 = 0
-
-  /// The total size in bytes; 0 if it is not known.
-  public var total: Int64 = 0
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeDeleteImageRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The image reference, such as `redis:alpine`. Without a digest, it deletes all images of that name and tag.
-  public var id: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// A container, as containerd reports it.
-public nonisolated struct RuntimeContainer: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The container's ID. For a replica, it is app.service.replica, such as `shop.web.0`.
-  public var id: String = String()
-
-  /// The full image name, without a digest.
-  public var image: String = String()
-
-  /// The service's labels and those that Stellar adds, such as `stellar.io/application`.
-  public var labels: Dictionary<String,String> = [:]
-
-  /// The OCI runtime specification, as JSON. Absent unless the caller has at least the deploy role for the app.
-  public var spec: SwiftProtobuf.Google_Protobuf_Any {
-    get {_spec ?? SwiftProtobuf.Google_Protobuf_Any()}
-    set {_spec = newValue}
-  }
-  /// Returns true if `spec` has been explicitly set.
-  public var hasSpec: Bool {self._spec != nil}
-  /// Clears the value of `spec`. Subsequent reads from it will return its default value.
-  public mutating func clearSpec() {self._spec = nil}
-
-  /// The containerd snapshotter of the root file system, such as `overlayfs`.
-  public var snapshotter: String = String()
-
-  /// Always set. Its fields are empty if the container has no task.
-  public var task: RuntimeContainer.Task {
-    get {_task ?? RuntimeContainer.Task()}
-    set {_task = newValue}
-  }
-  /// Returns true if `task` has been explicitly set.
-  public var hasTask: Bool {self._task != nil}
-  /// Clears the value of `task`. Subsequent reads from it will return its default value.
-  public mutating func clearTask() {self._task = nil}
-
-  /// The containerd runtime, such as `io.containerd.runc.v2`.
-  public var runtime: String = String()
-
-  /// The container's containerd extensions, by name. `stellar.io/extensions/Service` holds its Service message. Empty
-  /// unless the caller has at least the deploy role for the app.
-  public var extensions: Dictionary<String,SwiftProtobuf.Google_Protobuf_Any> = [:]
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  /// The container's main process.
-  public nonisolated struct Task: Sendable {
-    // SwiftProtobuf.Message conformance is added in an extension below. See the
-    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-    // methods supported on all messages.
-
-    /// The process ID on the node; 0 if there is no task, or the process has exited.
-    public var pid: UInt32 = 0
-
-    /// created, running, stopped, paused or unknown; empty if there is no task.
-    public var status: String = String()
-
-    /// The exit code, or 128 plus the signal number if the process was killed; 0 unless the status is stopped.
-    public var exitStatus: UInt32 = 0
-
-    public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-    public init() {}
-  }
-
-  public init() {}
-
-  fileprivate var _spec: SwiftProtobuf.Google_Protobuf_Any? = nil
-  fileprivate var _task: RuntimeContainer.Task? = nil
-}
-
-/// The fields are ignored, because SetupContainerNetwork is not implemented.
-public nonisolated struct RuntimeContainerNetworkRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var id: String = String()
-
-  public var ip: String = String()
-
-  public var network: String = String()
-
-  public var gateway: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// The user, command and environment of a service's containers.
-public nonisolated struct RuntimeProcess: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The user ID. If absent, it is the image's user, or 0 if only `gid` is set.
-  public var uid: UInt32 {
-    get {_uid ?? 0}
-    set {_uid = newValue}
-  }
-  /// Returns true if `uid` has been explicitly set.
-  public var hasUid: Bool {self._uid != nil}
-  /// Clears the value of `uid`. Subsequent reads from it will return its default value.
-  public mutating func clearUid() {self._uid = nil}
-
-  /// The group ID. If absent, it is the image's group, or 0 if only `uid` is set.
-  public var gid: UInt32 {
-    get {_gid ?? 0}
-    set {_gid = newValue}
-  }
-  /// Returns true if `gid` has been explicitly set.
-  public var hasGid: Bool {self._gid != nil}
-  /// Clears the value of `gid`. Subsequent reads from it will return its default value.
-  public mutating func clearGid() {self._gid = nil}
-
-  /// The command line, which replaces both the image's entrypoint and its command. Empty keeps them.
-  public var args: [String] = []
-
-  /// Environment variables, as `KEY=value`. They add to or override those of the image. `secret://NAME` in a value is
-  /// replaced with that secret. Empty in responses unless the caller has at least the deploy role for the app.
-  public var env: [String] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _uid: UInt32? = nil
-  fileprivate var _gid: UInt32? = nil
-}
-
-/// A host directory or other file system to mount in a container.
-public nonisolated struct RuntimeMount: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// bind, tmpfs, proc, sysfs, devpts, mqueue, cgroup or overlay. Defaults to bind.
-  public var type: String = String()
-
-  /// The absolute path on the node. Required for a bind mount. If it does not exist, the replica does not start.
-  public var source: String = String()
-
-  /// Required. The absolute path in the container. It cannot be `/`, or the destination of another mount.
-  public var destination: String = String()
-
-  /// Options of mount(8), one per entry, such as `ro`, `rbind` or `size=64m`.
-  public var options: [String] = []
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 /// A port of a service. It is announced in DNS as the SRV record `_NAME._PROTOCOL.APP.SERVICE.stellar`.
 public nonisolated struct RuntimeEndpoint: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Required. The endpoint's name, which is NAME in the SRV record: a DNS label of up to 62 characters.
+  /// The endpoint's name, which is NAME in the SRV record.
   public var service: String = String()
 
-  /// Defaults to HTTP if `host` is set, otherwise to TCP.
   public var `protocol`: RuntimeProtocol = .unknown
 
-  /// The host name that the proxy serves. Required for HTTP. It can start with the wildcard `*.`.
+  /// The host name that the proxy serves. It can start with the wildcard `*.`.
   public var host: String = String()
 
-  /// Required. The port in the container, from 1 to 65535.
+  /// The port in the container.
   public var port: UInt32 = 0
 
-  /// Ignored, and never set in responses. Use `endpoint_config`.
-  public var config: Dictionary<String,String> = [:]
+  /// Whether the proxy serves the endpoint over HTTPS.
+  public var tls: Bool = false
 
-  /// The proxy settings of an HTTP endpoint, as an io.stellarproject.radiant.api.v1.Server. Absent means the defaults.
-  public var endpointConfig: SwiftProtobuf.Google_Protobuf_Any {
-    get {_endpointConfig ?? SwiftProtobuf.Google_Protobuf_Any()}
-    set {_endpointConfig = newValue}
-  }
-  /// Returns true if `endpointConfig` has been explicitly set.
-  public var hasEndpointConfig: Bool {self._endpointConfig != nil}
-  /// Clears the value of `endpointConfig`. Subsequent reads from it will return its default value.
-  public mutating func clearEndpointConfig() {self._endpointConfig = nil}
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _endpointConfig: SwiftProtobuf.Google_Protobuf_Any? = nil
-}
-
-/// The nodes that may run a service. A node is eligible if it is in `node_ids` or has all of the `labels`. If both are
-/// empty, every node is eligible.
-public nonisolated struct RuntimePlacementPreference: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The names of eligible nodes.
-  public var nodeIds: [String] = []
-
-  /// The labels that make a node eligible. A node label with an empty value matches any value.
-  public var labels: Dictionary<String,String> = [:]
-
-  /// The number of replicas if Service.replicas is absent, up to 10000; 0 means not set. Never set in responses.
-  public var replicas: UInt64 = 0
+  /// The path prefix that the proxy serves, such as `/api`; empty for all paths.
+  public var path: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -616,7 +244,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._volumeProblems = newValue}
   }
 
-  /// For a job between runs: scheduled, idle (it has never run) or completed. Version 0.4.0 leaves it empty.
+  /// For a job between runs: scheduled, idle (it has never run) or completed.
   public var restingState: String {
     get {_storage._restingState}
     set {_uniqueStorage()._restingState = newValue}
@@ -629,174 +257,53 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
-/// A service in the original Stellar's format. Newer settings exist only in `spec`. When a response describes an app's
-/// replicas, it has one Service for each replica.
-public nonisolated struct RuntimeService: @unchecked Sendable {
+/// One replica of a service.
+public nonisolated struct RuntimeService: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The service's name: a DNS label that is unique in the app. For a replica, its ID, such as `shop.web.0`.
-  public var name: String {
-    get {_storage._name}
-    set {_uniqueStorage()._name = newValue}
-  }
+  /// The replica's ID, such as `shop.web.0`.
+  public var name: String = String()
 
-  /// Required. The image reference, such as `redis:alpine`. Responses have the full form, with the registry.
-  public var image: String {
-    get {_storage._image}
-    set {_uniqueStorage()._image = newValue}
-  }
+  /// The full image reference, such as `docker.io/library/redis:alpine`.
+  public var image: String = String()
 
-  /// The containerd runtime. Defaults to `io.containerd.runc.v2`. A path needs the admin role.
-  public var runtime: String {
-    get {_storage._runtime}
-    set {_uniqueStorage()._runtime = newValue}
-  }
+  /// The containerd runtime, such as `io.containerd.runc.v2`.
+  public var runtime: String = String()
 
-  /// The containerd snapshotter. Defaults to `overlayfs`.
-  public var snapshotter: String {
-    get {_storage._snapshotter}
-    set {_uniqueStorage()._snapshotter = newValue}
-  }
+  /// The containerd snapshotter, such as `overlayfs`.
+  public var snapshotter: String = String()
 
-  /// The name of the node that must run every replica; empty lets the scheduler choose. For a replica, the node that it
-  /// is assigned to.
-  public var node: String {
-    get {_storage._node}
-    set {_uniqueStorage()._node = newValue}
-  }
+  /// The node that the replica is assigned to.
+  public var node: String = String()
 
-  /// If absent, the image's user, command and environment are used.
-  public var process: RuntimeProcess {
-    get {_storage._process ?? RuntimeProcess()}
-    set {_uniqueStorage()._process = newValue}
-  }
-  /// Returns true if `process` has been explicitly set.
-  public var hasProcess: Bool {_storage._process != nil}
-  /// Clears the value of `process`. Subsequent reads from it will return its default value.
-  public mutating func clearProcess() {_uniqueStorage()._process = nil}
-
-  /// Container labels, as `key=value`. The prefixes `stellar.io/` and `containerd.io/` are reserved. For a replica, the
-  /// list includes the labels that Stellar adds.
-  public var labels: [String] {
-    get {_storage._labels}
-    set {_uniqueStorage()._labels = newValue}
-  }
-
-  /// Whether the containers join the cluster's network. If false, they have only loopback. Absent means true. In
-  /// responses, it is also true for the host network.
-  public var network: Bool {
-    get {_storage._network ?? false}
-    set {_uniqueStorage()._network = newValue}
-  }
-  /// Returns true if `network` has been explicitly set.
-  public var hasNetwork: Bool {_storage._network != nil}
-  /// Clears the value of `network`. Subsequent reads from it will return its default value.
-  public mutating func clearNetwork() {_uniqueStorage()._network = nil}
-
-  /// Mounted in this order. The service's volumes appear only in `spec`.
-  public var mounts: [RuntimeMount] {
-    get {_storage._mounts}
-    set {_uniqueStorage()._mounts = newValue}
-  }
+  /// The container's labels as `key=value`, including those that Stellar adds.
+  public var labels: [String] = []
 
   /// The ports that are announced in DNS or served by the proxy. Published ports appear only in `spec`.
-  public var endpoints: [RuntimeEndpoint] {
-    get {_storage._endpoints}
-    set {_uniqueStorage()._endpoints = newValue}
-  }
+  public var endpoints: [RuntimeEndpoint] = []
 
-  /// The number of replicas, from 0 to 10000. If absent, it is `placement_preference.replicas`, the number set by
-  /// scaling, or 1. Not set if the message describes one replica.
-  public var replicas: UInt64 {
-    get {_storage._replicas ?? 0}
-    set {_uniqueStorage()._replicas = newValue}
-  }
-  /// Returns true if `replicas` has been explicitly set.
-  public var hasReplicas: Bool {_storage._replicas != nil}
-  /// Clears the value of `replicas`. Subsequent reads from it will return its default value.
-  public mutating func clearReplicas() {_uniqueStorage()._replicas = nil}
+  /// The whole service, as JSON in the format of the app file.
+  public var spec: String = String()
 
-  /// The nodes that may run the replicas. Absent means any node. Ignored if `node` is set.
-  public var placementPreference: RuntimePlacementPreference {
-    get {_storage._placementPreference ?? RuntimePlacementPreference()}
-    set {_uniqueStorage()._placementPreference = newValue}
-  }
-  /// Returns true if `placementPreference` has been explicitly set.
-  public var hasPlacementPreference: Bool {_storage._placementPreference != nil}
-  /// Clears the value of `placementPreference`. Subsequent reads from it will return its default value.
-  public mutating func clearPlacementPreference() {_uniqueStorage()._placementPreference = nil}
-
-  /// Whether to restart a replica whose process exits. Absent means true. In responses, it is also true for the
-  /// `on-failure` policy.
-  public var restart: Bool {
-    get {_storage._restart ?? false}
-    set {_uniqueStorage()._restart = newValue}
-  }
-  /// Returns true if `restart` has been explicitly set.
-  public var hasRestart: Bool {_storage._restart != nil}
-  /// Clears the value of `restart`. Subsequent reads from it will return its default value.
-  public mutating func clearRestart() {_uniqueStorage()._restart = nil}
-
-  /// The whole service, as JSON in the format of the app file. Responses always have it. If a request to
-  /// Scheduler.Schedule or Node.CreateContainer has it, the fields above are ignored. Application.Create takes the app's
-  /// spec instead.
-  public var spec: String {
-    get {_storage._spec}
-    set {_uniqueStorage()._spec = newValue}
-  }
-
-  /// The replica's state. Set in responses only.
   public var status: RuntimeReplicaStatus {
-    get {_storage._status ?? RuntimeReplicaStatus()}
-    set {_uniqueStorage()._status = newValue}
+    get {_status ?? RuntimeReplicaStatus()}
+    set {_status = newValue}
   }
   /// Returns true if `status` has been explicitly set.
-  public var hasStatus: Bool {_storage._status != nil}
+  public var hasStatus: Bool {self._status != nil}
   /// Clears the value of `status`. Subsequent reads from it will return its default value.
-  public mutating func clearStatus() {_uniqueStorage()._status = nil}
+  public mutating func clearStatus() {self._status = nil}
 
   /// The digest that the image's tag resolved to at the last deploy. All replicas run this digest.
-  public var imageDigest: String {
-    get {_storage._imageDigest}
-    set {_uniqueStorage()._imageDigest = newValue}
-  }
+  public var imageDigest: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
-}
-
-public nonisolated struct RuntimeCreateContainerRequest: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The app's name. The app is created if it does not exist. If empty, `container_id` must include the app.
-  public var application: String = String()
-
-  /// The service's settings. If the service exists, they replace its settings for all replicas. The name must be valid,
-  /// but is replaced with the service name in `container_id`.
-  public var service: RuntimeService {
-    get {_service ?? RuntimeService()}
-    set {_service = newValue}
-  }
-  /// Returns true if `service` has been explicitly set.
-  public var hasService: Bool {self._service != nil}
-  /// Clears the value of `service`. Subsequent reads from it will return its default value.
-  public mutating func clearService() {self._service = nil}
-
-  /// The replica, as service.replica, such as `web.0`. If `application` is empty, the full ID, such as `shop.web.0`.
-  public var containerID: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _service: RuntimeService? = nil
+  fileprivate var _status: RuntimeReplicaStatus? = nil
 }
 
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
@@ -807,291 +314,9 @@ nonisolated extension RuntimeProtocol: SwiftProtobuf._ProtoNameProviding {
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}TCP\0\u{1}UDP\0\u{1}HTTP\0")
 }
 
-nonisolated extension RuntimeInfoRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeInfoRequest, rhs: RuntimeInfoRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".InfoResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeInfoResponse, rhs: RuntimeInfoResponse) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainersRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ContainersRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}filters\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedStringField(value: &self.filters) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.filters.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.filters, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainersRequest, rhs: RuntimeContainersRequest) -> Bool {
-    if lhs.filters != rhs.filters {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainersResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ContainersResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}containers\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.containers) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.containers.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.containers, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainersResponse, rhs: RuntimeContainersResponse) -> Bool {
-    if lhs.containers != rhs.containers {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainerRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ContainerRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainerRequest, rhs: RuntimeContainerRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainerResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ContainerResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}container\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._container) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._container {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainerResponse, rhs: RuntimeContainerResponse) -> Bool {
-    if lhs._container != rhs._container {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeImagesRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ImagesRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap()
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    // Load everything into unknown fields
-    while try decoder.nextFieldNumber() != nil {}
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeImagesRequest, rhs: RuntimeImagesRequest) -> Bool {
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeImagesResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ImagesResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}images\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.images) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.images.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.images, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeImagesResponse, rhs: RuntimeImagesResponse) -> Bool {
-    if lhs.images != rhs.images {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeDeleteContainerRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".DeleteContainerRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeDeleteContainerRequest, rhs: RuntimeDeleteContainerRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeRestartContainerRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".RestartContainerRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeRestartContainerRequest, rhs: RuntimeRestartContainerRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
 nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Image"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{2}c\u{1}digest\0\u{1}size\0\u{3}created_at\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}digest\0\u{1}size\0\u{3}created_at\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1100,9 +325,9 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 100: try { try decoder.decodeSingularStringField(value: &self.digest) }()
-      case 101: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
-      case 102: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.digest) }()
+      case 3: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
       default: break
       }
     }
@@ -1117,13 +342,13 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
       try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
     }
     if !self.digest.isEmpty {
-      try visitor.visitSingularStringField(value: self.digest, fieldNumber: 100)
+      try visitor.visitSingularStringField(value: self.digest, fieldNumber: 2)
     }
     if self.size != 0 {
-      try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 101)
+      try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 3)
     }
     try { if let v = self._createdAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
     } }()
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1138,367 +363,9 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
   }
 }
 
-nonisolated extension RuntimePullImageRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".PullImageRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}image\0\u{1}snapshotter\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.image) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.snapshotter) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.image.isEmpty {
-      try visitor.visitSingularStringField(value: self.image, fieldNumber: 1)
-    }
-    if !self.snapshotter.isEmpty {
-      try visitor.visitSingularStringField(value: self.snapshotter, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimePullImageRequest, rhs: RuntimePullImageRequest) -> Bool {
-    if lhs.image != rhs.image {return false}
-    if lhs.snapshotter != rhs.snapshotter {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimePullProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".PullProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ref\0\u{1}status\0\u{1}offset\0\u{1}total\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.ref) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.status) }()
-      case 3: try { try decoder.decodeSingularInt64Field(value: &self.offset) }()
-      case 4: try { try decoder.decodeSingularInt64Field(value: &self.total) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.ref.isEmpty {
-      try visitor.visitSingularStringField(value: self.ref, fieldNumber: 1)
-    }
-    if !self.status.isEmpty {
-      try visitor.visitSingularStringField(value: self.status, fieldNumber: 2)
-    }
-    if self.offset != 0 {
-      try visitor.visitSingularInt64Field(value: self.offset, fieldNumber: 3)
-    }
-    if self.total != 0 {
-      try visitor.visitSingularInt64Field(value: self.total, fieldNumber: 4)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimePullProgress, rhs: RuntimePullProgress) -> Bool {
-    if lhs.ref != rhs.ref {return false}
-    if lhs.status != rhs.status {return false}
-    if lhs.offset != rhs.offset {return false}
-    if lhs.total != rhs.total {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeDeleteImageRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".DeleteImageRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeDeleteImageRequest, rhs: RuntimeDeleteImageRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Container"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}image\0\u{1}labels\0\u{1}spec\0\u{1}snapshotter\0\u{1}task\0\u{1}runtime\0\u{1}extensions\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.image) }()
-      case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._spec) }()
-      case 5: try { try decoder.decodeSingularStringField(value: &self.snapshotter) }()
-      case 6: try { try decoder.decodeSingularMessageField(value: &self._task) }()
-      case 7: try { try decoder.decodeSingularStringField(value: &self.runtime) }()
-      case 8: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.Google_Protobuf_Any>.self, value: &self.extensions) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    if !self.image.isEmpty {
-      try visitor.visitSingularStringField(value: self.image, fieldNumber: 2)
-    }
-    if !self.labels.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 3)
-    }
-    try { if let v = self._spec {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
-    if !self.snapshotter.isEmpty {
-      try visitor.visitSingularStringField(value: self.snapshotter, fieldNumber: 5)
-    }
-    try { if let v = self._task {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-    } }()
-    if !self.runtime.isEmpty {
-      try visitor.visitSingularStringField(value: self.runtime, fieldNumber: 7)
-    }
-    if !self.extensions.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.Google_Protobuf_Any>.self, value: self.extensions, fieldNumber: 8)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainer, rhs: RuntimeContainer) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.image != rhs.image {return false}
-    if lhs.labels != rhs.labels {return false}
-    if lhs._spec != rhs._spec {return false}
-    if lhs.snapshotter != rhs.snapshotter {return false}
-    if lhs._task != rhs._task {return false}
-    if lhs.runtime != rhs.runtime {return false}
-    if lhs.extensions != rhs.extensions {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainer.Task: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = RuntimeContainer.protoMessageName + ".Task"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}pid\0\u{2}c\u{1}status\0\u{3}exit_status\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularUInt32Field(value: &self.pid) }()
-      case 100: try { try decoder.decodeSingularStringField(value: &self.status) }()
-      case 101: try { try decoder.decodeSingularUInt32Field(value: &self.exitStatus) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if self.pid != 0 {
-      try visitor.visitSingularUInt32Field(value: self.pid, fieldNumber: 1)
-    }
-    if !self.status.isEmpty {
-      try visitor.visitSingularStringField(value: self.status, fieldNumber: 100)
-    }
-    if self.exitStatus != 0 {
-      try visitor.visitSingularUInt32Field(value: self.exitStatus, fieldNumber: 101)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainer.Task, rhs: RuntimeContainer.Task) -> Bool {
-    if lhs.pid != rhs.pid {return false}
-    if lhs.status != rhs.status {return false}
-    if lhs.exitStatus != rhs.exitStatus {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeContainerNetworkRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".ContainerNetworkRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}ip\0\u{1}network\0\u{1}gateway\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.ip) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.network) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.gateway) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    if !self.ip.isEmpty {
-      try visitor.visitSingularStringField(value: self.ip, fieldNumber: 2)
-    }
-    if !self.network.isEmpty {
-      try visitor.visitSingularStringField(value: self.network, fieldNumber: 3)
-    }
-    if !self.gateway.isEmpty {
-      try visitor.visitSingularStringField(value: self.gateway, fieldNumber: 4)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeContainerNetworkRequest, rhs: RuntimeContainerNetworkRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.ip != rhs.ip {return false}
-    if lhs.network != rhs.network {return false}
-    if lhs.gateway != rhs.gateway {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Process"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}uid\0\u{1}gid\0\u{1}args\0\u{1}env\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularUInt32Field(value: &self._uid) }()
-      case 2: try { try decoder.decodeSingularUInt32Field(value: &self._gid) }()
-      case 3: try { try decoder.decodeRepeatedStringField(value: &self.args) }()
-      case 4: try { try decoder.decodeRepeatedStringField(value: &self.env) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._uid {
-      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 1)
-    } }()
-    try { if let v = self._gid {
-      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 2)
-    } }()
-    if !self.args.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.args, fieldNumber: 3)
-    }
-    if !self.env.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.env, fieldNumber: 4)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeProcess, rhs: RuntimeProcess) -> Bool {
-    if lhs._uid != rhs._uid {return false}
-    if lhs._gid != rhs._gid {return false}
-    if lhs.args != rhs.args {return false}
-    if lhs.env != rhs.env {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeMount: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Mount"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}type\0\u{1}source\0\u{2}\u{2}destination\0\u{1}options\0\u{c}\u{3}\u{1}")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.type) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.source) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.destination) }()
-      case 5: try { try decoder.decodeRepeatedStringField(value: &self.options) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.type.isEmpty {
-      try visitor.visitSingularStringField(value: self.type, fieldNumber: 1)
-    }
-    if !self.source.isEmpty {
-      try visitor.visitSingularStringField(value: self.source, fieldNumber: 2)
-    }
-    if !self.destination.isEmpty {
-      try visitor.visitSingularStringField(value: self.destination, fieldNumber: 4)
-    }
-    if !self.options.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.options, fieldNumber: 5)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeMount, rhs: RuntimeMount) -> Bool {
-    if lhs.type != rhs.type {return false}
-    if lhs.source != rhs.source {return false}
-    if lhs.destination != rhs.destination {return false}
-    if lhs.options != rhs.options {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
 nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Endpoint"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}service\0\u{1}protocol\0\u{1}host\0\u{1}port\0\u{1}config\0\u{3}endpoint_config\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}service\0\u{1}protocol\0\u{1}host\0\u{1}port\0\u{1}tls\0\u{1}path\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1510,18 +377,14 @@ nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 2: try { try decoder.decodeSingularEnumField(value: &self.`protocol`) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.host) }()
       case 4: try { try decoder.decodeSingularUInt32Field(value: &self.port) }()
-      case 5: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.config) }()
-      case 6: try { try decoder.decodeSingularMessageField(value: &self._endpointConfig) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.tls) }()
+      case 6: try { try decoder.decodeSingularStringField(value: &self.path) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.service.isEmpty {
       try visitor.visitSingularStringField(value: self.service, fieldNumber: 1)
     }
@@ -1534,12 +397,12 @@ nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if self.port != 0 {
       try visitor.visitSingularUInt32Field(value: self.port, fieldNumber: 4)
     }
-    if !self.config.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.config, fieldNumber: 5)
+    if self.tls != false {
+      try visitor.visitSingularBoolField(value: self.tls, fieldNumber: 5)
     }
-    try { if let v = self._endpointConfig {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-    } }()
+    if !self.path.isEmpty {
+      try visitor.visitSingularStringField(value: self.path, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1548,48 +411,8 @@ nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.`protocol` != rhs.`protocol` {return false}
     if lhs.host != rhs.host {return false}
     if lhs.port != rhs.port {return false}
-    if lhs.config != rhs.config {return false}
-    if lhs._endpointConfig != rhs._endpointConfig {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".PlacementPreference"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}node_ids\0\u{1}labels\0\u{1}replicas\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedStringField(value: &self.nodeIds) }()
-      case 2: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
-      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.replicas) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.nodeIds.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.nodeIds, fieldNumber: 1)
-    }
-    if !self.labels.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 2)
-    }
-    if self.replicas != 0 {
-      try visitor.visitSingularUInt64Field(value: self.replicas, fieldNumber: 3)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimePlacementPreference, rhs: RuntimePlacementPreference) -> Bool {
-    if lhs.nodeIds != rhs.nodeIds {return false}
-    if lhs.labels != rhs.labels {return false}
-    if lhs.replicas != rhs.replicas {return false}
+    if lhs.tls != rhs.tls {return false}
+    if lhs.path != rhs.path {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1772,182 +595,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Service"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}process\0\u{1}labels\0\u{1}network\0\u{1}mounts\0\u{1}endpoints\0\u{1}replicas\0\u{3}placement_preference\0\u{1}restart\0\u{2}{\u{2}status\0\u{3}image_digest\0\u{1}spec\0\u{c}d\u{1}\u{1c}")
-
-  fileprivate class _StorageClass {
-    var _name: String = String()
-    var _image: String = String()
-    var _runtime: String = String()
-    var _snapshotter: String = String()
-    var _node: String = String()
-    var _process: RuntimeProcess? = nil
-    var _labels: [String] = []
-    var _network: Bool? = nil
-    var _mounts: [RuntimeMount] = []
-    var _endpoints: [RuntimeEndpoint] = []
-    var _replicas: UInt64? = nil
-    var _placementPreference: RuntimePlacementPreference? = nil
-    var _restart: Bool? = nil
-    var _spec: String = String()
-    var _status: RuntimeReplicaStatus? = nil
-    var _imageDigest: String = String()
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _name = source._name
-      _image = source._image
-      _runtime = source._runtime
-      _snapshotter = source._snapshotter
-      _node = source._node
-      _process = source._process
-      _labels = source._labels
-      _network = source._network
-      _mounts = source._mounts
-      _endpoints = source._endpoints
-      _replicas = source._replicas
-      _placementPreference = source._placementPreference
-      _restart = source._restart
-      _spec = source._spec
-      _status = source._status
-      _imageDigest = source._imageDigest
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularStringField(value: &_storage._name) }()
-        case 2: try { try decoder.decodeSingularStringField(value: &_storage._image) }()
-        case 3: try { try decoder.decodeSingularStringField(value: &_storage._runtime) }()
-        case 4: try { try decoder.decodeSingularStringField(value: &_storage._snapshotter) }()
-        case 5: try { try decoder.decodeSingularStringField(value: &_storage._node) }()
-        case 6: try { try decoder.decodeSingularMessageField(value: &_storage._process) }()
-        case 7: try { try decoder.decodeRepeatedStringField(value: &_storage._labels) }()
-        case 8: try { try decoder.decodeSingularBoolField(value: &_storage._network) }()
-        case 9: try { try decoder.decodeRepeatedMessageField(value: &_storage._mounts) }()
-        case 10: try { try decoder.decodeRepeatedMessageField(value: &_storage._endpoints) }()
-        case 11: try { try decoder.decodeSingularUInt64Field(value: &_storage._replicas) }()
-        case 12: try { try decoder.decodeSingularMessageField(value: &_storage._placementPreference) }()
-        case 13: try { try decoder.decodeSingularBoolField(value: &_storage._restart) }()
-        case 200: try { try decoder.decodeSingularMessageField(value: &_storage._status) }()
-        case 201: try { try decoder.decodeSingularStringField(value: &_storage._imageDigest) }()
-        case 202: try { try decoder.decodeSingularStringField(value: &_storage._spec) }()
-        default: break
-        }
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      if !_storage._name.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._name, fieldNumber: 1)
-      }
-      if !_storage._image.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._image, fieldNumber: 2)
-      }
-      if !_storage._runtime.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._runtime, fieldNumber: 3)
-      }
-      if !_storage._snapshotter.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._snapshotter, fieldNumber: 4)
-      }
-      if !_storage._node.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._node, fieldNumber: 5)
-      }
-      try { if let v = _storage._process {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-      } }()
-      if !_storage._labels.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._labels, fieldNumber: 7)
-      }
-      try { if let v = _storage._network {
-        try visitor.visitSingularBoolField(value: v, fieldNumber: 8)
-      } }()
-      if !_storage._mounts.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._mounts, fieldNumber: 9)
-      }
-      if !_storage._endpoints.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._endpoints, fieldNumber: 10)
-      }
-      try { if let v = _storage._replicas {
-        try visitor.visitSingularUInt64Field(value: v, fieldNumber: 11)
-      } }()
-      try { if let v = _storage._placementPreference {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
-      } }()
-      try { if let v = _storage._restart {
-        try visitor.visitSingularBoolField(value: v, fieldNumber: 13)
-      } }()
-      try { if let v = _storage._status {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 200)
-      } }()
-      if !_storage._imageDigest.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._imageDigest, fieldNumber: 201)
-      }
-      if !_storage._spec.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._spec, fieldNumber: 202)
-      }
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeService, rhs: RuntimeService) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._name != rhs_storage._name {return false}
-        if _storage._image != rhs_storage._image {return false}
-        if _storage._runtime != rhs_storage._runtime {return false}
-        if _storage._snapshotter != rhs_storage._snapshotter {return false}
-        if _storage._node != rhs_storage._node {return false}
-        if _storage._process != rhs_storage._process {return false}
-        if _storage._labels != rhs_storage._labels {return false}
-        if _storage._network != rhs_storage._network {return false}
-        if _storage._mounts != rhs_storage._mounts {return false}
-        if _storage._endpoints != rhs_storage._endpoints {return false}
-        if _storage._replicas != rhs_storage._replicas {return false}
-        if _storage._placementPreference != rhs_storage._placementPreference {return false}
-        if _storage._restart != rhs_storage._restart {return false}
-        if _storage._spec != rhs_storage._spec {return false}
-        if _storage._status != rhs_storage._status {return false}
-        if _storage._imageDigest != rhs_storage._imageDigest {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeCreateContainerRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".CreateContainerRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}application\0\u{1}service\0\u{3}container_id\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}labels\0\u{1}endpoints\0\u{1}spec\0\u{1}status\0\u{3}image_digest\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1955,9 +603,16 @@ nonisolated extension RuntimeCreateContainerRequest: SwiftProtobuf.Message, Swif
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.application) }()
-      case 2: try { try decoder.decodeSingularMessageField(value: &self._service) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.containerID) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.image) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.runtime) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.snapshotter) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
+      case 7: try { try decoder.decodeRepeatedMessageField(value: &self.endpoints) }()
+      case 8: try { try decoder.decodeSingularStringField(value: &self.spec) }()
+      case 9: try { try decoder.decodeSingularMessageField(value: &self._status) }()
+      case 10: try { try decoder.decodeSingularStringField(value: &self.imageDigest) }()
       default: break
       }
     }
@@ -1968,22 +623,50 @@ nonisolated extension RuntimeCreateContainerRequest: SwiftProtobuf.Message, Swif
     // allocates stack space for every if/case branch local when no optimizations
     // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
     // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.application.isEmpty {
-      try visitor.visitSingularStringField(value: self.application, fieldNumber: 1)
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
-    try { if let v = self._service {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    if !self.image.isEmpty {
+      try visitor.visitSingularStringField(value: self.image, fieldNumber: 2)
+    }
+    if !self.runtime.isEmpty {
+      try visitor.visitSingularStringField(value: self.runtime, fieldNumber: 3)
+    }
+    if !self.snapshotter.isEmpty {
+      try visitor.visitSingularStringField(value: self.snapshotter, fieldNumber: 4)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 5)
+    }
+    if !self.labels.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 6)
+    }
+    if !self.endpoints.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.endpoints, fieldNumber: 7)
+    }
+    if !self.spec.isEmpty {
+      try visitor.visitSingularStringField(value: self.spec, fieldNumber: 8)
+    }
+    try { if let v = self._status {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 9)
     } }()
-    if !self.containerID.isEmpty {
-      try visitor.visitSingularStringField(value: self.containerID, fieldNumber: 3)
+    if !self.imageDigest.isEmpty {
+      try visitor.visitSingularStringField(value: self.imageDigest, fieldNumber: 10)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: RuntimeCreateContainerRequest, rhs: RuntimeCreateContainerRequest) -> Bool {
-    if lhs.application != rhs.application {return false}
-    if lhs._service != rhs._service {return false}
-    if lhs.containerID != rhs.containerID {return false}
+  public static func ==(lhs: RuntimeService, rhs: RuntimeService) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.image != rhs.image {return false}
+    if lhs.runtime != rhs.runtime {return false}
+    if lhs.snapshotter != rhs.snapshotter {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.labels != rhs.labels {return false}
+    if lhs.endpoints != rhs.endpoints {return false}
+    if lhs.spec != rhs.spec {return false}
+    if lhs._status != rhs._status {return false}
+    if lhs.imageDigest != rhs.imageDigest {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

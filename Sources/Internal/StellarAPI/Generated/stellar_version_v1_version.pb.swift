@@ -27,7 +27,7 @@ public nonisolated struct VersionVersionResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The daemon's release, such as `0.4.0`.
+  /// The daemon's release, such as `0.6.0`.
   public var version: String = String()
 
   /// The Git commit that the daemon was built from, followed by `-dirty` if tracked files were modified. Empty if the

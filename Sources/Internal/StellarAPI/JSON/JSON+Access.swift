@@ -18,7 +18,6 @@ extension AccessToken: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "id": id, "expires_at": hasExpiry ? expiry : nil, "uses": uses, "created_by": createdBy,
-            "login": hasLogin ? login : nil,
         ]
     }
 }
@@ -34,17 +33,7 @@ extension AccessCredential: JSONMessage {
         [
             "name": name, "role": role, "created_at": hasCreated ? created : nil,
             "expires_at": hasExpiry ? expiry : nil,
-            "created_by": createdBy, "fingerprint": fingerprint, "apps": apps, "hosts": hosts, "networks": networks,
-            "ports": ports,
-        ]
-    }
-}
-
-extension AccessGrantRequest: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        [
-            "name": name, "role": role, "lifetime": hasLifetime ? lifetime : nil, "apps": apps, "hosts": hosts,
-            "networks": networks, "ports": ports,
+            "created_by": createdBy, "fingerprint": fingerprint, "apps": apps,
         ]
     }
 }

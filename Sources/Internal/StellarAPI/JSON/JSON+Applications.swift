@@ -8,8 +8,9 @@ extension ApplicationApp: JSONMessage {
             "name": name, "state": state.rawValue, "status": statusSummary, "version": version.unlessZero,
             "services": services,
             "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
-            "definition": definitionInFileForm, "rollout": hasRollout ? rollout : nil,
-            "rollback_reason": rollbackReason, "image_updates": imageUpdates,
+            "definition": definitionInFileForm, "waiting_for_node": waitingForNode ? true : nil,
+            "failure": hasFailure ? failure : nil, "image_updates": imageUpdates,
+            "recent_errors": recentErrors.unlessZero, "recent_requests": recentRequests.unlessZero,
         ]
     }
 
@@ -35,11 +36,8 @@ package struct Explanation: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         let selection = Selection(name)
         let replicas = (app?.services ?? []).filter { ContainerID($0.name).flatMap { selection?.contains($0) } == true }
-        let rollout = app.flatMap { $0.hasRollout ? $0.rollout : nil }
-        return [
-            "name": name, "state": app?.state.rawValue, "rollout": rollout, "rollback_reason": app?.rollbackReason,
-            "replicas": replicas, "lines": lines,
-        ]
+        let failure = app.flatMap { $0.hasFailure ? $0.failure : nil }
+        return ["name": name, "state": app?.state.rawValue, "failure": failure, "replicas": replicas, "lines": lines]
     }
 }
 
@@ -65,16 +63,18 @@ struct LabelObject: JSONValue {
 extension ApplicationResult: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "name": app, "outcome": outcomeName, "version": version, "urls": urls, "warnings": warnings,
+            "name": app, "outcome": outcome.text, "version": version, "urls": urls, "warnings": warnings,
             "failures": failures,
         ]
     }
+}
 
-    private var outcomeName: String {
-        switch outcome {
+extension ApplicationResult.Outcome {
+    fileprivate var text: String {
+        switch self {
         case .succeeded: "succeeded"
         case .rolledBack: "rolled_back"
-        case .paused: "paused"
+        case .stopped: "stopped"
         case .superseded: "superseded"
         case .waitingForNode: "waiting_for_node"
         case .failed, .UNRECOGNIZED: "failed"
@@ -90,8 +90,8 @@ extension ApplicationResult.Failure: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "node": node, "reason": reason] }
 }
 
-extension ApplicationRollout: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["state": state, "reason": reason] }
+extension ApplicationDeployFailure: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["outcome": outcome.text, "reason": reason] }
 }
 
 extension ApplicationVersion: JSONMessage {

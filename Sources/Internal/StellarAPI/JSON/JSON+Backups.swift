@@ -23,6 +23,7 @@ extension BackupRestoreSummary: JSONMessage {
         [
             "backup": backup, "time": time, "volumes": volumes, "stopping": stopping, "changes": changes,
             "warnings": warnings, "discards_writes": discardsWrites, "irreversible": irreversible,
+            "undo_needs_nodes": undoNeedsNodes,
         ]
     }
 }

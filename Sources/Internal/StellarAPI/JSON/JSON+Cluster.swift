@@ -11,10 +11,6 @@ extension ClusterNode: JSONMessage {
     }
 }
 
-extension ClusterContainer: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["container": container, "node": node.id] }
-}
-
 extension ClusterNodeHealth: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["node": node, "health": hasHealth ? health : nil] }
 }

@@ -1,20 +1,6 @@
 package import StellarCore
 
-// The JSON output for containers, node health, DNS records and the proxy.
-
-extension RuntimeContainer: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        [
-            "id": id, "image": image, "labels": labels, "snapshotter": snapshotter, "task": task, "runtime": runtime,
-        ]
-    }
-}
-
-extension RuntimeContainer.Task: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["pid": pid.unlessZero, "status": status, "exit_status": status == "stopped" ? exitStatus : nil]
-    }
-}
+// The JSON output for node health, DNS records and the proxy.
 
 extension HealthNodeHealth: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {

@@ -3,9 +3,8 @@
 extension NetworkOverviewResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "node": node, "network": network, "overlay": overlay, "vxlan_id": vxlanID.unlessZero,
-            "vxlan_port": vxlanPort.unlessZero,
-            "mtu": mtu.unlessZero, "claims": claims, "added": added, "waiting": waiting,
+            "node": node, "network": network, "overlay": overlay, "mtu": mtu.unlessZero, "claims": claims,
+            "waiting": waiting,
         ]
     }
 }

@@ -5,20 +5,13 @@ import SwiftProtobuf
 /// Validates a serialized request before it is decoded, to bound its memory use.
 ///
 /// Two bytes on the wire can decode to a message that takes a kilobyte of memory, so a size limit is not enough. This
-/// check also limits the number of fields, repetitions and nesting levels. It rejects durations and timestamps outside
-/// protobuf's ranges, so that handlers do not have to.
+/// check also limits the number of fields and repetitions. It rejects durations and timestamps outside protobuf's ranges,
+/// so that handlers do not have to.
 public struct RequestCheck: RPCRequestCheck {
     /// The limit on the total number of fields in a request, including nested messages. A request must have fewer.
-    ///
-    /// An app with a hundred services has a few thousand fields.
     public static let maximumFields = 20_000
     /// The maximum number of messages in one repeated field.
-    ///
-    /// This is slightly above the app file's limit of 1000, so that a list that is a little too long gets the more
-    /// helpful validation error.
     public static let maximumRepetitions = 1100
-    /// The maximum nesting depth. The API needs six levels, but `Any` fields can nest without bound.
-    public static let maximumDepth = 32
 
     private let schema: APISchema
 
@@ -29,9 +22,8 @@ public struct RequestCheck: RPCRequestCheck {
     private struct Part {
         var bytes: ByteBuffer
         var type: String
-        /// The field path, such as `services[0].stop_grace_period`. It is empty for the request itself.
+        /// The field path, such as `records[0].srv`. It is empty for the request itself.
         var path: String
-        var depth = 0
     }
 
     /// Validates a serialized request. Requests for unknown methods are not checked.
@@ -44,9 +36,6 @@ public struct RequestCheck: RPCRequestCheck {
         var open = [Part(bytes: request, type: type, path: "")]
         var count = 0
         while let part = open.popLast() {
-            guard part.depth <= Self.maximumDepth else {
-                throw RPCError(.invalidArgument, "the request has more than \(Self.maximumDepth) levels of messages")
-            }
             let fields: [ProtobufReader.Field]
             do throws(ProtobufReader.Malformed) {
                 fields = try Self.fields(part.bytes, limit: Self.maximumFields - count)
@@ -75,7 +64,6 @@ public struct RequestCheck: RPCRequestCheck {
     }
 
     private func messages(_ part: Part, _ fields: [ProtobufReader.Field]) throws(RPCError) -> [Part] {
-        if part.type == "google.protobuf.Any" { return content(part, fields).map { [$0] } ?? [] }
         guard let known = schema.messages[part.type] else { return [] }
         var (counts, parts) = ([Int: Int](), [Part]())
         for field in fields {
@@ -91,20 +79,9 @@ public struct RequestCheck: RPCRequestCheck {
                 name += "[\(count)]"
                 counts[field.number] = count + 1
             }
-            parts.append(Part(bytes: bytes, type: type, path: name, depth: part.depth + 1))
+            parts.append(Part(bytes: bytes, type: type, path: name))
         }
         return parts
-    }
-
-    /// Unpacks an `Any` (`type_url` is field 1, `value` is 2). Returns `nil` for an unknown type, because the original
-    /// Stellar stores JSON in some of them.
-    private func content(_ part: Part, _ fields: [ProtobufReader.Field]) -> Part? {
-        guard let url = try? fields.last(where: { $0.number == 1 })?.string(),
-            let bytes = try? fields.last(where: { $0.number == 2 })?.bytes()
-        else { return nil }
-        let type = url.split(separator: "/").last.map(String.init) ?? ""
-        return schema.messages[type] == nil
-            ? nil : Part(bytes: bytes, type: type, path: part.path, depth: part.depth + 1)
     }
 
     /// Checks the range of a `Duration` or a `Timestamp` (`seconds` is field 1, `nanos` is 2).

@@ -24,7 +24,7 @@ package protocol FilesBackend: Sendable {
     /// Throws if the disk of a host path is not mounted, or if a path that `user` has used is missing.
     func checkHostPaths(_ paths: [String], for user: HostPathUser) async throws
     /// Records that `user` uses these host paths, and which disks they are on.
-    func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws
+    func recordHostPaths(_ paths: [String], for user: HostPathUser) async throws
 }
 
 extension FilesBackend {
@@ -41,16 +41,4 @@ package struct HostPathUser: Sendable, Hashable, Codable {
         self.app = app
         self.createdAt = createdAt
     }
-}
-
-/// How the agent knows that an app uses a host path.
-package enum HostPathEvidence: Sendable {
-    /// A container with the path is starting now.
-    case start
-    /// A container with the path is running.
-    case process
-    /// A container with the path exists, so the path has been used even if it is missing now.
-    case container
-    /// A service with the path is stopped or placed on this node, but may never have run here.
-    case service
 }

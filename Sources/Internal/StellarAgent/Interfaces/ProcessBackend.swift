@@ -9,6 +9,8 @@ package protocol ProcessBackend: Sendable {
     func tree(_ pid: UInt32) -> [ProcessSample]
     /// Whether the OOM killer has killed a process in the container since its current task was created.
     func ranOutOfMemory(_ id: ContainerID) -> Bool
+    /// The container's limit on processes and threads, if it cannot start any more.
+    func reachedProcessLimit(_ id: ContainerID) -> UInt64?
     /// Kills all processes of the container, without containerd.
     func kill(_ id: ContainerID)
 }
@@ -16,6 +18,7 @@ package protocol ProcessBackend: Sendable {
 extension ProcessBackend {
     package func tree(_ pid: UInt32) -> [ProcessSample] { sample(pid).map { [$0] } ?? [] }
     package func ranOutOfMemory(_ id: ContainerID) -> Bool { false }
+    package func reachedProcessLimit(_ id: ContainerID) -> UInt64? { nil }
     package func kill(_ id: ContainerID) {}
 }
 

@@ -63,9 +63,13 @@ actor JobRunner {
             let status = planner.status(of: job)
             // The driver has reported a failure of this deploy, and an earlier one is not the deploy's.
             guard status.state != .failed else { continue }
-            progress(
-                SlotProgress(id: job, state: status.state == .running ? .running : .stopped, message: status.reason)
+            var event = SlotProgress(
+                id: job,
+                state: status.state == .running ? .running : .stopped,
+                message: status.reason
             )
+            event.restingState = status.restingState?.rawValue ?? ""
+            progress(event)
         }
     }
 
@@ -239,7 +243,7 @@ actor JobRunner {
                 agent.store.hasSynced, cache.undecodable[id.app] == nil
             else { return false }
             // The run of a job that a failed deploy added stays, so that the user can read its log.
-            if let desired = cache.apps[id.app], !desired.rollbackReason.isEmpty { return false }
+            if cache.apps[id.app]?.failure != nil { return false }
             let isRunning = key.child == agent.node.id && agent.store.get(key, from: Tables.jobRuns)?.state == .running
             return !isRunning && cache.apps[id.app]?.specs.contains { $0.service(named: id.service) != nil } != true
         }

@@ -101,7 +101,7 @@ struct RunSupervisor {
         var slot = Slot(id: run.container, service: run.addresses.map { spec.with(publicAddresses: $0) } ?? spec)
         slot.volumeOwner = run.replica
         try await agent.prepare(temporary: slot) {}
-        try await agent.volumes.using(spec.volumeIDs(of: run.replica), starting: spec) { [agent, slot] in
+        try await agent.volumes.using(spec.volumeIDs(of: run.replica), starting: spec, by: .daemon) { [agent, slot] in
             try await agent.make(temporary: slot)
             try await agent.runner.runtime.startTask(slot.id)
         }
@@ -113,8 +113,8 @@ struct RunSupervisor {
         run.output = await agent.runner.files.lastLines(run.container, count: SlotFailure.logLines, since: now)
         (run.reason, run.wasCancelled) =
             switch outcome {
-            case .succeeded: ("", nil)
-            case .failed(let reason): (reason, nil)
+            case .succeeded: ("", false)
+            case .failed(let reason): (reason, false)
             case .cancelled(let cause): ("was cancelled, because \(cause)", true)
             }
         run.attemptStartedAt = nil

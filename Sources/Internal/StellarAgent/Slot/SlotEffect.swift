@@ -84,6 +84,8 @@ struct SlotObservation: Sendable, Hashable {
     var health: Health?
     var wasNeverHealthy = false
     var isTryingNewCheck = false
+    var isCheckWaived = false
+    var isAnswering = false
     /// Whether the replica has no container here, because it completed on the node that it was moved from.
     var hasCompleted = false
 }

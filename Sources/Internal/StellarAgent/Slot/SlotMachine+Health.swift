@@ -13,7 +13,7 @@ extension SlotMachine {
         /// The restart that is scheduled for an unhealthy replica: the id of its timer, and the restart counts to use once the
         /// restart happens. nil if no restart is scheduled.
         var restart: (timer: Int, tracker: RestartTracker<Instant>)?
-        /// Explains why an unhealthy replica is not restarted.
+        /// Says more about a check that fails, such as why the replica is not restarted.
         var note = ""
         /// The most recently reported check output.
         var output = ""
@@ -29,6 +29,7 @@ extension SlotMachine {
     package mutating func check(_ running: SlotRunner.Running, wasServing: Bool, _ now: SlotTime) -> [SlotEffect] {
         guard let check = running.check else {
             endChecks()
+            status.failingCheck = nil
             return []
         }
         var previous = checks?.pid == running.pid ? checks : nil
@@ -46,16 +47,22 @@ extension SlotMachine {
         if previous == nil, known == .healthy || known == .unhealthy && !running.wasNeverHealthy {
             status.hasBeenHealthy = true
         }
+        if previous == nil {
+            status.isCheckWaived = running.isCheckWaived
+            status.isAnswering = running.isAnswering
+            if running.isCheckWaived { status.failingCheck = check.fingerprint }
+            if status.failingCheck != check.fingerprint { status.failingCheck = nil }
+        }
         let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
         let number = newTimer()
         checks = Checks(pid: running.pid, tracker: tracker, number: number, output: previous?.output ?? "")
         status.health = tracker.health
         status.isTryingNewCheck =
             (wasServing || running.isTryingNewCheck) && tracker.health != .healthy && !check.isReadinessOnly
+            && !status.isCheckWaived
         if status.isTryingNewCheck { status.hasBeenHealthy = false }
         guard !tracker.isFinished else { return [] }
-        let first = [SlotEffect.check(number, check, running.address, at: now.instant)]
-        return tracker.health == .unhealthy ? first + planRestart(now) : first
+        return [.check(number, check, running.address, at: now.instant)]
     }
 
     /// Stops the replica's health checks and clears its health. Called when the process has exited or is about to be stopped.
@@ -63,13 +70,30 @@ extension SlotMachine {
         guard checks != nil else { return }
         checks = nil
         status.isTryingNewCheck = false
+        status.isCheckWaived = false
+        status.isAnswering = false
         (status.health, status.healthReason) = (nil, "")
     }
 
+    /// Whether the replica's port should be tried if its check fails. A new process first gets time to pass the check.
+    func mayAnswer(_ now: SlotTime) -> Bool {
+        guard let tracker = checks?.tracker, !tracker.check.isReadinessOnly else { return false }
+        return status.isCheckWaived || status.isAnswering || tracker.health != .starting
+            || tracker.isOverdue(now: now.instant)
+    }
+
     /// Handles the result of a health check.
-    package mutating func checked(_ number: Int, _ finding: ProbeResult, now: SlotTime) -> [SlotEffect] {
+    ///
+    /// - Parameter isAnswering: Whether the process accepts connections although the check has failed; see ``mayAnswer(_:)``.
+    package mutating func checked(
+        _ number: Int,
+        _ finding: ProbeResult,
+        isAnswering: Bool = false,
+        now: SlotTime
+    ) -> [SlotEffect] {
         guard var checks, checks.number == number else { return [] }
         let before = checks.tracker.health
+        let wasAnswering = status.isAnswering
         var reason = ""
         if finding != .unknown { status.hasUnusableCheck = false }
         switch finding {
@@ -77,6 +101,8 @@ extension SlotMachine {
             checks.tracker.checked(isHealthy: true, now: now.instant)
             status.hasBeenHealthy = true
             status.isTryingNewCheck = false
+            status.isCheckWaived = false
+            status.failingCheck = nil
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)
             reason = words
@@ -94,6 +120,11 @@ extension SlotMachine {
         checks.number = newTimer()
         let health = checks.tracker.health
         if health == .healthy { (checks.restart, checks.note) = (nil, "") }
+        if finding != .unknown { status.isAnswering = isAnswering && health != .healthy }
+        if !status.hasBeenHealthy, !checks.tracker.check.isReadinessOnly {
+            if health == .unhealthy { status.failingCheck = checks.tracker.check.fingerprint }
+            if desired?.slot.service.healthCheck == nil { checks.note = Self.imageCheckNote }
+        }
         // A failing check's output may differ on every run, and each status change is replicated to all nodes. To limit that
         // traffic, update the reported output only after 1, 2, 4, 8 … failures. A readiness check's output rarely changes.
         let isDue = checks.tracker.check.isReadinessOnly || checks.tracker.failures.nonzeroBitCount == 1
@@ -106,26 +137,30 @@ extension SlotMachine {
         let next = now.instant + checks.tracker.pause
         let probe = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
         let again = checks.tracker.isFinished ? [] : [probe]
-        guard health != before else { return again }
         status.health = health
-        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(status.isServing)] + again
-        return health == .unhealthy ? changed + planRestart(now) : changed
+        var effects: [SlotEffect] = health == before ? [] : [.log(.healthChanged(health, reason))]
+        if health != before || status.isAnswering != wasAnswering { effects.append(.serve(status.isServing)) }
+        return effects + again + (health == .unhealthy ? planRestart(now) : [])
     }
 
-    /// Schedules the restart of an unhealthy replica. The delay, during which the replica may still recover, doubles with each
-    /// restart.
+    private static let imageCheckNote =
+        "this check is the image's HEALTHCHECK. To turn it off, set \"healthcheck: {disable: true}\" "
+        + "(\"health_check: {type: none}\" in an app file)"
+
+    /// Schedules the restart of an unhealthy replica, if its service asks for that. The delay, during which the replica may still
+    /// recover, doubles with each restart.
+    ///
+    /// If the check has never passed, it is wrong, or the process is still starting or waits for its peers. A restart helps with
+    /// none of these.
     private mutating func planRestart(_ now: SlotTime) -> [SlotEffect] {
-        guard let policy = desired?.slot.service.restart, checks?.tracker.check.isReadinessOnly != true else {
-            return []
-        }
-        var tracker = tracker ?? RestartTracker(policy: policy)
+        guard let service = desired?.slot.service, service.restartsUnhealthy, status.hasBeenHealthy,
+            checks?.restart == nil, checks?.tracker.check.isReadinessOnly != true
+        else { return [] }
+        var tracker = tracker ?? RestartTracker(policy: service.restart)
         switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
         case .leave(let why):
             checks?.note = "it will not be restarted: \(why)"
             status.healthReason = checks?.reason ?? ""
-            return []
-        case .restart where !status.hasBeenHealthy:
-            // The check is wrong, or the process is still starting or waits for its peers. A restart helps with none of these.
             return []
         case .restart(let moment):
             let timer = newTimer()
@@ -136,7 +171,10 @@ extension SlotMachine {
 
     /// Restarts a replica that did not recover in time.
     mutating func restartUnhealthy(_ now: SlotTime) -> [SlotEffect] {
-        guard let (timer, tracker) = checks?.restart else { return [] }
+        guard let (timer, tracker) = checks?.restart, desired?.slot.service.restartsUnhealthy == true else {
+            checks?.restart = nil
+            return []
+        }
         guard case .idle(let rest) = state else {
             // The state machine is busy with another operation, which may stop the process anyway. Retry the restart shortly.
             return [.startTimer(timer, at: now.instant + Self.backoff.first)]

@@ -88,6 +88,10 @@ extension SlotMachine {
         case (.checkingImage(let plan), .image(isPresent: false)):
             show(.pulling)
             return perform(.pull(run.desired.slot.service), .up(run, .pulling(plan)), activity)
+        case (.clearing, .done) where desired?.specification != run.desired.specification:
+            // The old process may take minutes to stop. A version that was cancelled meanwhile must not start.
+            status.pid = 0
+            return end(.waiting, run, activity, nil)
         case (.clearing, .done): return begin(run, isNew: true, activity)
         case (.beginning(let isNew), .done):
             journal = .create
@@ -104,7 +108,8 @@ extension SlotMachine {
         case (.finishingEnded(let failure, let ending), .done):
             journal = nil
             let (rest, effects) = decide(ending, now)
-            return effects + end(rest, run, activity, failure)
+            let isNormal = ending.status == 0 && run.desired.slot.service.mayRecycle
+            return effects + end(rest, run, activity, isNormal ? nil : failure)
         case (.undoing(let failure), .done):
             if journal == nil { return undone(failure, run, activity) }
             return perform(.finish, .up(run, .finishingUndone(failure)), activity)
@@ -226,7 +231,9 @@ extension SlotMachine {
                 check: observation.check,
                 health: observation.health,
                 wasNeverHealthy: observation.wasNeverHealthy,
-                isTryingNewCheck: observation.isTryingNewCheck
+                isTryingNewCheck: observation.isTryingNewCheck,
+                isCheckWaived: observation.isCheckWaived,
+                isAnswering: observation.isAnswering
             )
             return finish(run, running, isAdopted: true, nil, activity, now)
         case .bringUp, .replace: return perform(.checkImage(service), .up(run, .checkingImage(plan)), activity)
@@ -236,6 +243,7 @@ extension SlotMachine {
 
     private mutating func hasImage(_ plan: SlotPlan, _ run: Run, _ activity: Activity) -> [SlotEffect] {
         status.hasBeenHealthy = false
+        forgetExit()
         guard plan == .replace else { return begin(run, isNew: true, activity) }
         show(.creating)
         endChecks()
@@ -320,6 +328,7 @@ extension SlotMachine {
     private mutating func stop(_ run: Run, _ activity: Activity) -> [SlotEffect] {
         // A restart without a `reason` was requested by a user, and resets the restart counts.
         if run.reason == nil { tracker = nil }
+        forgetExit()
         if status.pid > 0 { status.endedPID = status.pid }
         // Change the status from running before the process is stopped, so that its exit does not look like a crash.
         if let reason = run.reason { show(.restarting, reason) } else { show(.starting) }

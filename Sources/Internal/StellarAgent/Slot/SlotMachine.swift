@@ -38,9 +38,6 @@ package struct SlotMachine: Sendable {
     var checks: Checks?
     /// The endpoint that was removed from DNS and must be drained before the process is stopped.
     var withdrawn: Replica?
-    /// The number of requests that are holding back this replica's start until other replicas, which use the same host
-    /// directories, have been removed. Resyncs skip the replica while this is above zero.
-    var waitsForOthers = 0
     /// The command that gave the replica its current container spec.
     var introducedBy: AppVersion.Write?
     private var lastTimer: Int
@@ -205,6 +202,11 @@ extension SlotTime {
 extension SlotMachine {
     var isIdle: Bool { if case .idle = state { true } else { false } }
 
+    /// Whether the replica is no longer assigned to this node, or a removal waits for its current activity.
+    var isLeaving: Bool {
+        if case .busy(let activity) = state, activity.next.isRemoval { true } else { desired == nil }
+    }
+
     /// Whether the process has exited permanently.
     var isAtRest: Bool { if case .idle(.ended) = state { true } else { false } }
 
@@ -225,7 +227,13 @@ extension SlotMachine {
 
     mutating func show(_ state: SlotState, _ reason: String = "", isOver: Bool = false) {
         (status.state, status.reason, status.isOver) = (state, reason, isOver)
-        (status.output, status.nextTry) = ([], 0)
+        status.nextTry = 0
+        // The last exit stays on record while the same container starts and runs again.
+        if ![.creating, .starting, .running].contains(state) { forgetExit() }
+    }
+
+    mutating func forgetExit() {
+        status.output = []
         status.exitStatus = nil
     }
 

@@ -68,6 +68,9 @@ package struct SlotRunner: Sendable {
         var wasNeverHealthy = false
         /// See ``SlotStatus/isTryingNewCheck``, as it was last reported.
         var isTryingNewCheck = false
+        /// See ``SlotStatus/isCheckWaived``.
+        var isCheckWaived = false
+        var isAnswering = false
     }
 
     package typealias Report = @Sendable (SlotState, PullStep?) -> Void
@@ -144,7 +147,7 @@ package struct SlotRunner: Sendable {
         guard let shortage = await [files.shortage(), runtime.imageDiskShortage()].compactMap(\.self).first else {
             return
         }
-        let advice = "Free some space (see: sctl cluster health --disk), and deploy again"
+        let advice = "Free some space (see: \(Remedy("cluster", "health", "--disk"))), and deploy again"
         throw SlotFailure(
             id: id,
             code: .resourceExhausted,

@@ -83,15 +83,18 @@ struct LocalVolumes: Sendable {
     func checkReplaceable(by incoming: VolumeStatus) throws(StellarError) {
         let volume = incoming.volume
         guard catalog.primary(of: volume) == incoming.claim else {
-            throw StellarError(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
+            throw StellarError(
+                .aborted,
+                "the primary of volume \(volume) has changed (see: \(Remedy("volumes", "list", volume)))"
+            )
         }
         guard let own = statuses[volume], !incoming.claim.descends(from: own) else { return }
         guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence < incoming.sequence else {
             throw StellarError(
                 .failedPrecondition,
                 "\(node) has data for volume \(volume) that the primary may lack. "
-                    + "To save it: sctl volumes export \(volume) --node "
-                    + "\(node). Then delete it and try again: sctl volumes delete \(volume) --node \(node)"
+                    + "To save it: \(Remedy("volumes", "export", volume, "--node", node)). "
+                    + "Then delete it and try again: \(Remedy("volumes", "delete", volume, "--node", node))"
             )
         }
     }

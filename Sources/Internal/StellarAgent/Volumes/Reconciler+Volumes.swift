@@ -17,13 +17,7 @@ extension Reconciler {
         // while this node was down, which makes the local data stale.
         await receiveRecords(within: recordsWait)
         do {
-            // Renaming a service or renumbering a replica gives the same volumes to a new container. Wait until the old
-            // container has stopped, so that two processes never write to one volume.
-            for user in try await volumes.disk.users(of: ids) where !user.isTemporary && machines[user]?.desired == nil
-            {
-                throw VolumeUnavailable(message: "\(user) is still using its volumes")
-            }
-            return try await volumes.using(ids, starting: starts ? slot.service : nil, body)
+            return try await volumes.using(ids, starting: starts ? slot.service : nil, by: .daemon, body)
         } catch let error as VolumeUnavailable {
             var failure = SlotFailure(slot.id, error)
             failure.isWaiting = true
@@ -49,7 +43,7 @@ extension Reconciler {
         if let user = try await volumes.disk.users(of: ids).first {
             throw StellarError(
                 .failedPrecondition,
-                "\(user.isTemporary ? "the job or \"sctl run\" container " : "")\(user) is still using volume \(ids[0])"
+                "\(user.isTemporary ? "the job or \(Remedy("run")) container " : "")\(user) is still using volume \(ids[0])"
             )
         }
     }
@@ -58,6 +52,7 @@ extension Reconciler {
     /// the app's volumes afterwards. See ``AppNode/perform(_:_:)``.
     nonisolated func perform(
         _ request: VolumeRequest,
+        by requester: Requester,
         _ progress: @escaping VolumeProgressHandler
     ) async throws -> [StoreEntry] {
         let app = try request.validatedApp()
@@ -70,15 +65,17 @@ extension Reconciler {
         let earlierItems = trashItems()
         var entries: [StoreEntry] = []
         if request.action.isInternal {
-            try await volumes.edit(request.action, request.volumes)
+            try await volumes.edit(request.action, request.volumes, by: requester)
         } else {
             try await recover()
             entries = try await volumes.operations.withLock(app) {
                 switch request.action {
-                case .copy(let target): return try await sender(request.volumes, to: target, progress).copy()
-                case .move(let target): return try await sender(request.volumes, to: target, progress).move()
+                case .copy(let target):
+                    return try await sender(request.volumes, to: target, by: requester, progress).copy()
+                case .move(let target):
+                    return try await sender(request.volumes, to: target, by: requester, progress).move()
                 default:
-                    try await volumes.edit(request.action, request.volumes)
+                    try await volumes.edit(request.action, request.volumes, by: requester)
                     return []
                 }
             }
@@ -94,12 +91,13 @@ extension Reconciler {
     private nonisolated func sender(
         _ ids: [VolumeID],
         to name: String,
+        by requester: Requester,
         _ progress: @escaping VolumeProgressHandler
     ) async throws -> VolumeSender {
         let target = await volumes.nodes.nodes().first { $0.id == name } ?? .unknown(name)
         guard target.isReachable else {
             throw StellarError(.unavailable, "\(node.id) cannot reach \(name): \(target.standing)")
         }
-        return VolumeSender(reconciler: self, volumes: ids, target: target, progress: progress)
+        return VolumeSender(reconciler: self, volumes: ids, target: target, requester: requester, progress: progress)
     }
 }

@@ -7,25 +7,30 @@ import StellarSystem
 extension VolumeKeeper {
     /// Applies `action` to `volumes`, which must belong to one app. Handles every action except copy and move, which need
     /// ``VolumeSender``.
-    func edit(_ action: VolumeRequest.Action, _ volumes: [VolumeID]) async throws {
+    func edit(_ action: VolumeRequest.Action, _ volumes: [VolumeID], by requester: Requester) async throws {
         try await changing(volumes[0].app) { local in
             switch action {
             case .prepare(let transfer): return try await prepare(transfer, &local)
             case .commit(let transfer): return try await commit(transfer, &local)
             case .discard(let token): return await discard(token)
-            case .accept, .confirm: return try await confirm(volumes, local)
+            case .accept, .confirm: return try await confirm(volumes, local, by: requester)
             case .inspect: return try await inspect(volumes, &local)
             case .findWrites: return try await findWrites(to: volumes, &local)
-            case .promote: return try await promote(volumes, &local)
-            case .purge: return try await emptyTrash(of: volumes, local)
-            default: try await checkUnused(volumes, local)
+            case .promote: return try await promote(volumes, &local, by: requester)
+            case .purge: return try await emptyTrash(of: volumes, local, by: requester)
+            default: try await checkUnused(volumes, local, by: requester)
             }
-            for volume in volumes { try await edit(action, volume, &local) }
+            for volume in volumes { try await edit(action, volume, &local, by: requester) }
         }
         try? await publishTrash()
     }
 
-    private func edit(_ action: VolumeRequest.Action, _ volume: VolumeID, _ local: inout LocalVolumes) async throws {
+    private func edit(
+        _ action: VolumeRequest.Action,
+        _ volume: VolumeID,
+        _ local: inout LocalVolumes,
+        by requester: Requester
+    ) async throws {
         let blank = newPrimary(volume, local)
         switch action {
         case .create:
@@ -36,10 +41,10 @@ extension VolumeKeeper {
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
                 throw StellarError(
                     .notFound,
-                    "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)"
+                    "item \(id) not found in the trash on \(node) (see: \(Remedy("volumes", "list", "--trash", volume.app)))"
                 )
             }
-            try item.status.checkAccess(by: Requester.current)
+            try item.status.checkAccess(by: requester)
             var status = item.status.asPrimary(blank.claim)
             if item.status.role == .primary { status.recovered = item.status.claim }
             try await install(.trash(item: id), as: status, &local)
@@ -57,16 +62,16 @@ extension VolumeKeeper {
         }
     }
 
-    private func emptyTrash(of volumes: [VolumeID], _ local: LocalVolumes) async throws {
+    private func emptyTrash(of volumes: [VolumeID], _ local: LocalVolumes, by requester: Requester) async throws {
         let items = try await disk.trashed().filter { volumes.contains($0.status.volume) }
-        for item in items { try item.status.checkAccess(by: Requester.current) }
+        for item in items { try item.status.checkAccess(by: requester) }
         // An item may have the only record of a delete. On a full disk, `changing` publishes it once there is room.
         if let app = volumes.first?.app { try? await publish(app, local) }
         for item in items { try await disk.purge(item.id) }
     }
 
-    private func promote(_ volumes: [VolumeID], _ local: inout LocalVolumes) async throws {
-        try await checkUnused(volumes, local)
+    private func promote(_ volumes: [VolumeID], _ local: inout LocalVolumes, by requester: Requester) async throws {
+        try await checkUnused(volumes, local, by: requester)
         // Check every volume first, because a partial promotion would leave a replica's volumes on different nodes.
         let statuses = try volumes.map { volume in
             guard let status = local.statuses[volume] else { throw noData(volume) }
@@ -101,15 +106,16 @@ extension VolumeKeeper {
     package func restore(
         _ volume: VolumeID,
         size: UInt64 = 0,
+        by requester: Requester,
         stage: @escaping @Sendable (String) async throws -> Void
     ) async throws {
         try await operations.withLock(volume.app) {
-            try await changing(volume.app) { try await checkUnused([volume], $0) }
+            try await changing(volume.app) { try await checkUnused([volume], $0, by: requester) }
             let token = newToken()
             do {
                 try await disk.withRoom(for: size, of: volume) { try await stage(token) }
                 try await changing(volume.app) { local in
-                    try await checkUnused([volume], local)
+                    try await checkUnused([volume], local, by: requester)
                     let status = replacement(of: volume, local)
                     try await install(.staged(token: token), as: status, &local)
                 }
@@ -124,7 +130,7 @@ extension VolumeKeeper {
     /// Waits for the copies, moves and other operations on an app's volumes that are in progress.
     package func waitForOperations(of app: String) async throws { try await operations.withLock(app) {} }
 
-    /// Makes data from a backup the primary of a volume, like ``restore(_:size:stage:)``, and returns the new claim.
+    /// Makes data from a backup the primary of a volume, like ``restore(_:size:by:stage:)``, and returns the new claim.
     ///
     /// - Parameter known: the volume's claims, which may not have reached this node yet.
     /// - Parameter isNew: whether to fail if the volume exists.
@@ -133,13 +139,14 @@ extension VolumeKeeper {
         from source: VolumeSource,
         known: [VolumeClaim],
         isNew: Bool,
-        needsAdmin: Bool
+        needsAdmin: Bool,
+        by requester: Requester
     ) async throws -> VolumeClaim {
         try await record(known, of: volume.app)
         let claim = try await operations.withLock(volume.app) {
             try await changing(volume.app) { local in
                 if isNew { try checkAbsent(volume, local) }
-                try await checkUnused([volume], local)
+                try await checkUnused([volume], local, by: requester)
                 var status = replacement(of: volume, local)
                 status.needsAdmin = status.needsAdmin || needsAdmin
                 try await install(source, as: status, &local)
@@ -152,14 +159,14 @@ extension VolumeKeeper {
 
     /// Permanently deletes this node's data of volumes, and their trash, to make room for a restore. Their claims stay, so
     /// they count as missing, and no replica starts on them.
-    package func erase(_ volumes: [VolumeID], of app: String) async throws {
+    package func erase(_ volumes: [VolumeID], of app: String, by requester: Requester) async throws {
         try await operations.withLock(app) {
             try await changing(app) { local in
-                try await checkUnused(volumes, local)
+                try await checkUnused(volumes, local, by: requester)
                 for status in volumes.compactMap({ local.statuses[$0] }) {
                     try await moveToTrash(status, .replaced, &local)
                 }
-                try await emptyTrash(of: volumes, local)
+                try await emptyTrash(of: volumes, local, by: requester)
             }
         }
         try? await publishTrash()
@@ -183,13 +190,17 @@ extension VolumeKeeper {
     /// Makes the data that a restore replaced the primary again, unless it already is, and returns its new claim.
     ///
     /// - Parameter known: the volume's claims, which may not have reached this node yet.
-    package func recover(_ original: VolumeClaim, known: [VolumeClaim]) async throws -> VolumeClaim {
+    package func recover(
+        _ original: VolumeClaim,
+        known: [VolumeClaim],
+        by requester: Requester
+    ) async throws -> VolumeClaim {
         let volume = original.volume
         try await record(known, of: volume.app)
         let claim = try await operations.withLock(volume.app) {
             try await changing(volume.app) { local in
                 if let primary = local.primary(volume), primary.isData(of: original) { return primary.claim }
-                try await checkUnused([volume], local)
+                try await checkUnused([volume], local, by: requester)
                 var status = replacement(of: volume, local)
                 status.recovered = original
                 if let diverged = local.statuses[volume], diverged.isData(of: original) {
@@ -253,28 +264,35 @@ extension VolumeKeeper {
 
     private func checkAbsent(_ volume: VolumeID, _ local: LocalVolumes) throws {
         guard local.catalog.exists(volume) || local.statuses[volume] != nil else { return }
-        throw StellarError(.alreadyExists, "volume \(volume) already exists (see: sctl volumes list)")
+        throw StellarError(
+            .alreadyExists,
+            "volume \(volume) already exists (see: \(Remedy("volumes", "list", volume)))"
+        )
     }
 
-    func checkUnused(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
-        for volume in volumes { try local.statuses[volume]?.checkAccess(by: Requester.current) }
+    func checkUnused(_ volumes: [VolumeID], _ local: LocalVolumes, by requester: Requester) async throws {
+        for volume in volumes { try local.statuses[volume]?.checkAccess(by: requester) }
         guard let user = try await disk.users(of: volumes).first else { return }
         let service = "\(user.app).\(user.service)"
         let remedy =
-            user.isTemporary ? "Wait for \"sctl run \(service)\" to finish" : "Stop it first: sctl stop \(service)"
+            user.isTemporary
+            ? "Wait for \(Remedy("run", service)) to finish" : "Stop it first: \(Remedy("stop", service))"
         let names = volumes.map(\.description).joined(separator: ", ")
         throw StellarError(.failedPrecondition, "volume \(names) is in use by \(user) on \(node). \(remedy)")
     }
 
-    func checkPrimaries(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
+    func checkPrimaries(_ volumes: [VolumeID], _ local: LocalVolumes, by requester: Requester) async throws {
         for volume in volumes {
             guard let status = local.primary(volume) else { throw await unavailable(volume, local) }
-            try status.checkAccess(by: Requester.current)
+            try status.checkAccess(by: requester)
         }
     }
 
     private func noData(_ volume: VolumeID) -> StellarError {
-        StellarError(.notFound, "\(node) has no data for volume \(volume) (see: sctl volumes list)")
+        StellarError(
+            .notFound,
+            "\(node) has no data for volume \(volume) (see: \(Remedy("volumes", "list", volume.app)))"
+        )
     }
 
     // MARK: Imports
@@ -363,9 +381,9 @@ extension VolumeKeeper {
     /// Returns the statuses of `volumes`, after checking that this node has the primary of each volume.
     ///
     /// - Throws: if one of the volumes has its primary elsewhere.
-    package func primaries(_ volumes: [VolumeID]) async throws -> [VolumeStatus] {
+    package func primaries(_ volumes: [VolumeID], by requester: Requester) async throws -> [VolumeStatus] {
         try await changing(volumes[0].app) { local in
-            try await checkPrimaries(volumes, local)
+            try await checkPrimaries(volumes, local, by: requester)
             return volumes.compactMap(local.primary)
         }
     }
@@ -386,11 +404,12 @@ extension VolumeKeeper {
     /// copies. Once the first volume's status is on disk, the move cannot be undone.
     ///
     /// - Returns: The new claims, which name `target` as the primary's node.
-    func handOver(_ transfer: VolumeTransfer, to target: String) async throws -> [VolumeClaim] {
+    func handOver(_ transfer: VolumeTransfer, to target: String, by requester: Requester) async throws -> [VolumeClaim]
+    {
         let volumes = transfer.copies.map(\.volume)
         return try await changing(volumes[0].app) { local in
-            try await checkPrimaries(volumes, local)
-            try await checkUnused(volumes, local)
+            try await checkPrimaries(volumes, local, by: requester)
+            try await checkUnused(volumes, local, by: requester)
             var first = transfer.copies[0]
             first.snapshot = nil
             first.handover = transfer.copies.map { $0.claim.next(on: target, snapshot: transfer.token) }

@@ -1,24 +1,28 @@
 package import StellarCore
-import StellarState
+package import StellarState
 import StellarSystem
 
 extension VolumeKeeper {
     /// Runs `body` if this node has the volume's primary, and keeps it from being moved or replaced meanwhile.
-    package func withPrimary(_ volume: VolumeID, _ body: @Sendable () async throws -> Void) async throws {
+    package func withPrimary(
+        _ volume: VolumeID,
+        by requester: Requester,
+        _ body: @Sendable () async throws -> Void
+    ) async throws {
         try await operations.withLock(volume.app) {
-            _ = try await primaries([volume])
+            _ = try await primaries([volume], by: requester)
             try await body()
         }
     }
 
     /// Changes the volume's stored seeds, while no merge runs.
     ///
-    /// - Parameter body: gets the seeds that the app's revisions name.
+    /// - Parameter body: gets the seeds that the app's live releases name.
     package func changingSeeds(of volume: VolumeID, _ body: @Sendable (Set<String>) async throws -> Void) async throws {
         try await changing(volume.app) { local in
-            let specs =
-                AppHistory(of: volume.app, in: store).revisions.map(\.app)
-                + (cache.current.apps[volume.app]?.specs ?? [])
+            guard let specs = store.liveReleases(of: volume.app)?.map(\.app) else {
+                throw StellarError(.failedPrecondition, "cannot decode the stored records of \(volume.app)")
+            }
             try await body(Set(specs.compactMap { $0.seededVolumes[volume]?.seed }))
             // After a reset, the current revision has been waiting for this seed.
             try await applySeed(to: volume, local)
@@ -34,7 +38,11 @@ extension VolumeKeeper {
         guard let desired = cache.current.apps[volume.app], let seed = desired.app.seededVolumes[volume]?.seed.nonEmpty,
             let status = local.primary(volume), leaving[volume] == nil, !(desired.isRestricted && status.needsAdmin)
         else { return }
-        let policy: SeedMergePolicy = !desired.rollbackReason.isEmpty ? .undo : desired.rollout == nil ? .keep : .deploy
+        let isCancelled =
+            desired.rollout?.update?.isRollback == true
+            && desired.rollbackTarget?.hasSameCode(as: desired.release) == true
+        let policy: SeedMergePolicy =
+            desired.failure != nil || isCancelled ? .undo : desired.rollout == nil ? .keep : .deploy
         guard
             desired.rollout == nil && desired.restore == nil
                 || starting?.volumes.contains(where: { $0.name == volume.name && $0.seed == seed }) == true,

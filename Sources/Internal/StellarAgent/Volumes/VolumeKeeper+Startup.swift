@@ -36,12 +36,12 @@ extension VolumeKeeper {
             message: "\(node) has not synced with another node since it started, so it cannot tell whether the copy of "
                 + "volume \(volume) on \(nodesWithCopies(of: volume).joined(separator: " or ")) was promoted. "
                 + outlook + "To start now, if no copy was promoted, run this on \(node): "
-                + "sctl volumes promote \(volume) --node \(node)"
+                + "\(Remedy("volumes", "promote", volume, "--node", node))"
         )
     }
 
-    func confirm(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
-        try await checkPrimaries(volumes, local)
+    func confirm(_ volumes: [VolumeID], _ local: LocalVolumes, by requester: Requester) async throws {
+        try await checkPrimaries(volumes, local, by: requester)
         confirmed.formUnion(volumes.compactMap(local.primary).map(\.claim.id))
     }
 

@@ -81,6 +81,7 @@ package actor VolumeKeeper {
     package func using<Result: Sendable>(
         _ volumes: [VolumeID],
         starting service: Service? = nil,
+        by requester: Requester,
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
         guard let app = volumes.first?.app else { return try await body() }
@@ -99,7 +100,7 @@ package actor VolumeKeeper {
                 if cache.current.apps[app]?.isRestricted == true {
                     try status.checkAccess(by: .restricted)
                 }
-                try status.checkAccess(by: Requester.current)
+                try status.checkAccess(by: requester)
                 try await applySeed(to: volume, local, starting: service)
                 if let service { try await recordUpgrade(by: service, in: status, &local) }
             }
@@ -136,12 +137,12 @@ package actor VolumeKeeper {
                 message:
                     "\(node) will not create an empty volume \(volume), because it has a record of earlier data. "
                     + "To use that data: "
-                    + "sctl volumes promote \(volume) --node \(node). To start empty: sctl volumes reset \(volume)"
+                    + "\(Remedy("volumes", "promote", volume, "--node", node)). To start empty: \(Remedy("volumes", "reset", volume))"
             )
         }
         return VolumeUnavailable(
             message:
-                "volume \(volume) is on \(home), not on \(node). To move it: sctl volumes move \(volume) --to \(node)"
+                "volume \(volume) is on \(home), not on \(node). To move it: \(Remedy("volumes", "move", volume, "--to", node))"
         )
     }
 
@@ -204,7 +205,7 @@ package actor VolumeKeeper {
     /// the current flag must stay: the app is gone, was not deployed by an admin, or does not use the volume.
     private func needsAdmin(_ volume: VolumeID) -> Bool? {
         guard let desired = cache.current.apps[volume.app], !desired.isRestricted else { return nil }
-        let services = desired.app.services(using: volume)
+        let services = desired.release.specs.flatMap { $0.services(using: volume) }
         return services.isEmpty ? nil : services.contains(where: policy.needsAdmin(containerOf:))
     }
 

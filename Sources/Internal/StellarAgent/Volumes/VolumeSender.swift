@@ -15,6 +15,7 @@ struct VolumeSender: Sendable {
     let reconciler: Reconciler
     let volumes: [VolumeID]
     let target: NodeView
+    let requester: Requester
     let progress: VolumeProgressHandler
 
     private var keeper: VolumeKeeper { reconciler.volumes }
@@ -50,7 +51,9 @@ struct VolumeSender: Sendable {
                 let entries = try await commit(finished)
                 try? await reconciler.store.take(entries)
                 try Task.checkCancellation()
-                let claims = try await reconciler.queue.perform { try await keeper.handOver(finished, to: target.id) }
+                let claims = try await reconciler.queue.perform {
+                    try await keeper.handOver(finished, to: target.id, by: requester)
+                }
                 await keeper.setLeaving(volumes, for: nil)
                 return claims
             } catch {
@@ -72,7 +75,7 @@ struct VolumeSender: Sendable {
                 throw StellarError(
                     .unavailable,
                     "\(target.id) has all of the data and is now the primary, but did not confirm that: \(StellarError(of: error).message). "
-                        + "The replicas will start there when it is reachable again (see: sctl why \(app))"
+                        + "The replicas will start there when it is reachable again (see: \(Remedy("why", app)))"
                 )
             }
         }
@@ -82,7 +85,7 @@ struct VolumeSender: Sendable {
     /// the transfer. If either step fails, asks the target to delete the staged data.
     private func staging<Result>(_ finish: (VolumeTransfer) async throws -> Result) async throws -> Result {
         let token = await keeper.newToken()
-        let copies = try await keeper.primaries(volumes).map { primary in
+        let copies = try await keeper.primaries(volumes, by: requester).map { primary in
             var copy = primary.asPrimary(primary.claim)
             copy.role = .copy
             copy.snapshot = token
@@ -125,7 +128,8 @@ struct VolumeSender: Sendable {
         var known = reconciler.cache.volumeCatalog(of: app)
         known.add(claims)
         if case .prepare(let transfer) = action { known.add(transfer.copies.map(\.claim)) }
-        return try await keeper.nodes.agent(of: target).perform(VolumeRequest(action, volumes, known: known)) { _ in }
+        let request = VolumeRequest(action, volumes, known: known)
+        return try await keeper.nodes.agent(of: target).perform(request, by: requester) { _ in }
     }
 }
 

@@ -110,7 +110,8 @@ struct DumpContainer: DumpTarget {
         while let buffer = try await command.nextError() {
             tail = (tail + buffer.readableBytesView).suffix(Self.maximumErrorBytes)
         }
-        let lines = String(decoding: tail, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(3).map(String.init)
+        let lines = String(decoding: tail, as: UTF8.self).withoutRemedies.split(whereSeparator: \.isNewline).suffix(3)
+            .map(String.init)
         return store.maskingSecrets(of: replica.app, in: lines)
     }
 

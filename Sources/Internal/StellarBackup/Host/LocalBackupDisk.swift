@@ -18,7 +18,7 @@ struct LocalBackupDisk: BackupDisk {
         for task: SaveVolumes,
         in session: BackupSession
     ) async throws -> [SavedVolume] {
-        try await VolumeCapture.with(task.volumes, in: folders, isForBackup: true, excluding: task.excluded ?? [:]) {
+        try await VolumeCapture.with(task.volumes, in: folders, isForBackup: true, excluding: task.excluded) {
             try await VolumeSaver(task: task, folders: folders, session: session).save(statuses, with: $0)
         }
     }

@@ -43,7 +43,7 @@ struct VolumeSaver {
                 encoding: .utf8
             )
             var volume = SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size)
-            volume.excluded = task.excluded?[status.volume]
+            volume.excluded = task.excluded[status.volume] ?? []
             saved.append(volume)
         }
         return saved
@@ -109,7 +109,7 @@ struct VolumeSaver {
 
     /// An excluded directory is saved empty, because apps expect it to exist with its owner and mode.
     private func exclusions(of volume: VolumeID) -> [String] {
-        (task.excluded?[volume] ?? []).map { path in
+        (task.excluded[volume] ?? []).map { path in
             let isDirectory = VolumeFolders.isDirectory(path, below: folders.data(volume))
             let literal = path.replacing(/[*?\[\\]/) { "\\\($0.output)" }
             return "--exclude=/\(volume)/data/\(literal)" + (isDirectory ? "/*" : "")

@@ -18,17 +18,26 @@ package protocol BackupCluster: Sendable {
     func nodes() async -> [NodeView]
     /// The gossip keys, starting with the primary one.
     func gossipKeys() async -> [GossipKey]
-    /// Calls ``BackupContext/perform(_:report:)`` on another node.
-    func perform(_ task: PeerBackupTask, on node: String, report: @escaping BackupReporter) async throws -> Data
+    /// Calls ``BackupContext/perform(_:by:report:)`` on another node.
+    func perform(
+        _ task: PeerBackupTask,
+        on node: String,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws -> Data
 }
 
 extension ClusterOperations: BackupCluster {
     package func gossipKeys() async -> [GossipKey] { await keyring.keys }
 
-    package func perform(_ task: PeerBackupTask, on node: String, report: @escaping BackupReporter) async throws -> Data
-    {
+    package func perform(
+        _ task: PeerBackupTask,
+        on node: String,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws -> Data {
         var result = Data()
-        try await client(of: node).peerBackups.perform(task) { event in
+        try await client(of: node, for: requester).peerBackups.perform(task) { event in
             if event.hasResult { result = event.result } else { report(event.progress) }
         }
         return result

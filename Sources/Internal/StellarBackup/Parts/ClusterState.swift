@@ -18,7 +18,7 @@ struct ClusterState: Sendable, Codable {
     }
 
     private var stored: [Entry]
-    /// The cluster's id; nil if access control is off.
+    /// The cluster's id; nil in simulations.
     private(set) var cluster: String?
     /// The CA's certificate and key, in PEM. Logins and generated secrets depend on it.
     private var authorityFile: String?
@@ -86,8 +86,7 @@ struct ClusterState: Sendable, Codable {
         stored.removeAll {
             let entry = Self.decoded($0)
             return Tables.rollouts.key(of: entry)?.app == app || Tables.confirmed.key(of: entry) == app
-                || Tables.placements.key(of: entry)?.app == app || Tables.amendments.key(of: entry)?.app == app
-                || Tables.choices.key(of: entry)?.parent == app
+                || Tables.placements.key(of: entry)?.app == app || Tables.overrides.key(of: entry)?.parent == app
         }
         for index in stored.indices where StoreKey(stored[index].bucket, stored[index].key) == change.key {
             stored[index].value = Data(change.value ?? [])

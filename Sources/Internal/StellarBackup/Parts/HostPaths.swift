@@ -17,9 +17,9 @@ extension NodePath {
     fileprivate var volume: VolumeID { VolumeID(app: "host-path", name: "p" + fingerprint(of: description)) }
 }
 
-/// Checks that a node knows about backup options, and can read those of the directories that are on it.
-struct TestOptions: BackupTask {
-    static let kind = "TestOptions"
+/// Checks that a node can read those of the directories that are on it.
+struct TestHostPaths: BackupTask {
+    static let kind = "TestHostPaths"
 
     var hostPaths: [NodePath]
 
@@ -67,8 +67,10 @@ extension BackupSession {
         let (catalog, candidates) = try await candidates(at: request.at)
         guard let index = candidates.lastIndex(where: { $0.hostPaths[source] != nil }),
             case let backup = candidates[index],
-            let saved = try await repository.manifest(of: backup).hostPaths?.first(where: { $0.source == source })
-        else { throw StellarError(.notFound, "there is no such backup of \(source) (see: sctl backups list)") }
+            let saved = try await repository.manifest(of: backup).hostPaths.first(where: { $0.source == source })
+        else {
+            throw StellarError(.notFound, "there is no such backup of \(source) (see: \(Remedy("backups", "list")))")
+        }
         try catalog.checkNoneIsHidden(after: backup, at: request.at)
 
         let claim = VolumeClaim(volume: source.volume, id: backup.id, epoch: 0, generation: 1, node: source.node)
@@ -76,7 +78,7 @@ extension BackupSession {
         status.needsAdmin = true
         let current = await context.apps.commands.latest(target.app)
         let input = try await context.placementInput(restoring: App(name: target.app))
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
+        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
         try plan.add(SavedVolume(status: status, snapshot: saved.snapshot, size: saved.size), as: target, in: current)
         plan.warnings += candidates[(index + 1)...].filter { $0.scope == nil }.map {
             "the newer \($0.title) lacks \(source)"

@@ -10,8 +10,8 @@ package struct SavedDump: Sendable, Codable {
     package var commands: BackupPolicy.Commands
     /// The TCP ports on which the replica accepted connections from other hosts.
     var ports: Set<UInt16>
-    /// The volumes that a restore empties before it loads the dump. If nil, all that the replica writes to.
-    var replaces: [VolumeID]?
+    /// The volumes that a restore empties before it loads the dump.
+    var replaces: [VolumeID] = []
 
     /// The name of the file in the snapshot.
     package var file: String { Self.file(of: replica) }
@@ -44,7 +44,7 @@ struct SaveDump: BackupTask {
         guard container.isRunning else {
             throw StellarError(
                 .failedPrecondition,
-                "cannot dump \(replica), because it is not running (see: sctl why \(replica))"
+                "cannot dump \(replica), because it is not running (see: \(Remedy("why", replica)))"
             )
         }
         let summary = try await session.repository.save(

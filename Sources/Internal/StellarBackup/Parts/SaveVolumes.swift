@@ -9,7 +9,7 @@ package struct SavedVolume: Sendable, Codable {
     /// The sum of the file sizes, in bytes.
     var size: UInt64
     /// The paths in the volume that were left out on purpose.
-    var excluded: [String]?
+    var excluded: [String] = []
 
     package init(status: VolumeStatus, snapshot: String, size: UInt64) {
         self.status = status
@@ -24,8 +24,8 @@ package struct SaveVolumes: BackupTask {
 
     var backup: String
     var volumes: [VolumeID]
-    /// The paths to leave out of each volume. Version 0.4.0 saves them anyway.
-    var excluded: [VolumeID: [String]]?
+    /// The paths to leave out of each volume.
+    var excluded: [VolumeID: [String]]
 
     /// The tag that each snapshot needs.
     package var tag: String { BackupCatalog.tag(of: backup) }
@@ -36,7 +36,7 @@ package struct SaveVolumes: BackupTask {
             !backup.contains(",")
         else { throw StellarError(.invalidArgument, "specify a backup's id and distinct volumes of one app") }
         let keeper = session.context.reconciler.volumes
-        let statuses = try await keeper.primaries(volumes)
+        let statuses = try await keeper.primaries(volumes, by: session.requester)
         let result: Result<[SavedVolume], any Error>
         do {
             result = .success(try await session.context.host.disk.save(statuses, for: self, in: session))

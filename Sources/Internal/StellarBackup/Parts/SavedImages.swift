@@ -52,16 +52,13 @@ extension ClusterState {
     /// The pushed images that the apps need in order to run.
     var neededImages: ImageUsage {
         var usage = ImageUsage()
-        for desired in desiredApps {
-            let specs = [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
-            for spec in specs { usage.add(spec) }
-        }
+        for spec in desiredApps.flatMap(\.releases).flatMap(\.specs) { usage.add(spec) }
         return usage
     }
 
     /// The pushed images that a tag or an earlier revision of an app refers to.
     fileprivate var retainedImages: [ImageReference] {
-        let history = rows(in: Tables.history).flatMap { $0.value.app.pinned(to: $0.value.images).services }
+        let history = rows(in: Tables.history).flatMap { $0.value.release.pinned.services }
         return history.flatMap(\.requiredImages).compactMap { ImageReference($0) }.filter {
             $0.isPushed && $0.digest != nil
         }

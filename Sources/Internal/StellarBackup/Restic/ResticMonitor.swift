@@ -34,7 +34,7 @@ struct ResticMonitor: Sendable {
             code: .permissionDenied,
             signs: ["fatal: wrong password"],
             problem: "wrong password for the backups",
-            remedy: "use the password from `sctl backups setup`"
+            remedy: "use the password that was printed when these backups were first set up"
         ),
         Cause(
             code: .aborted,
@@ -93,7 +93,7 @@ struct ResticMonitor: Sendable {
             "not found in repository", "not found in index", "is damaged", "file is too short",
         ],
         problem: "the stored backups are damaged",
-        remedy: "try another backup, and set up a new location with `sctl backups setup`"
+        remedy: "try another backup, and set up a new location with \(Remedy("backups", "setup"))"
     )
 
     /// The first and the last error messages, without those about retries.

@@ -233,7 +233,7 @@ extension StorageClient.SFTP {
         command += settings.flatMap { ["-o", $0] } + ["-s", "--", server.host, "sftp"]
         let reason = try await launching { try await HostProgram.run("ssh", command: command, input: []).reason }
         if reason.contains("IDENTIFICATION HAS CHANGED") || reason.contains("Host key verification failed") {
-            let remedy = "if you replaced it, run `sctl backups setup` with --sftp-host-key"
+            let remedy = "if you replaced it, run \(Remedy("backups", "setup")) with --sftp-host-key"
             return StellarError(.permissionDenied, "the host key of \(server.host) is not the pinned one; \(remedy)")
         }
         if reason.contains("Permission denied") {
@@ -264,7 +264,7 @@ struct OutputLines: Sendable {
         var lines: [String] = []
         for byte in bytes.readableBytesView {
             if byte == UInt8(ascii: "\n") {
-                if !line.isEmpty { lines.append(String(decoding: line, as: UTF8.self)) }
+                if !line.isEmpty { lines.append(String(decoding: line, as: UTF8.self).withoutRemedies) }
                 line = []
             } else if byte >= 0x20, line.count < Self.maximumLength {
                 line.append(byte)

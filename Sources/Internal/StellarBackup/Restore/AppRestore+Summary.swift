@@ -25,9 +25,7 @@ extension AppRestore {
         summary.irreversible = point?.obstacle ?? ""
         guard undone == nil, let point, point.obstacle == nil else { return summary }
         let nodes = Set(point.volumes.compactMap(\.claim?.node))
-        for node in nodes.subtracting(await apps.context.nodes().availableIDs).sorted() {
-            summary.warnings.append("an undo needs \(node), which has the current data and is unreachable")
-        }
+        summary.undoNeedsNodes = nodes.subtracting(await apps.context.nodes().availableIDs).sorted()
         if point.stage != .planned {
             summary.changes.append("An undo goes back to \(WallClock.rfc3339(point.time)), before the first attempt.")
         }
@@ -63,9 +61,7 @@ extension AppRestore {
         of part: RestoreData,
         on node: String
     ) -> BackupRestoreSummary.Volume {
-        let dump = part.dumps.first { dump in
-            manifest?.volumes(in: dump).contains { $0.moved(to: plan.name) == volume.id } == true
-        }
+        let dump = part.dumps.first { dump in dump.replaces.contains { $0.moved(to: plan.name) == volume.id } }
         var row = BackupRestoreSummary.Volume()
         (row.name, row.node) = ("\(volume.id)", node)
         row.size = volume.saved?.size ?? dump?.size ?? 0
@@ -86,8 +82,8 @@ extension AppRestore {
         var lines = (undone?.volumes ?? []).map(\.id).filter { !plan.volumes.contains($0) && catalog.exists($0) }
             .map { "Volume \($0) goes to the trash, because the restore created it." }
         if removesApp { return lines + ["\(name) is removed, because the restore created it."] }
-        guard let after = plan.definition?.stoppingLoaders ?? current else {
-            return lines + ["\(name) is not deployed, so nothing starts. To use the data: sctl deploy"]
+        guard let after = plan.finalDefinition ?? current else {
+            return lines + ["\(name) is not deployed, so nothing starts. To use the data: \(Remedy("deploy"))"]
         }
         // An app that is being restored has temporary settings.
         if let current, current.restore == nil, plan.definition != nil {
@@ -97,7 +93,8 @@ extension AppRestore {
             let loads =
                 plan.definition?.app.service(named: service)?.replicas ?? 0 > 0
                 ? "runs while a dump loads, and then " : ""
-            lines.append("\(name).\(service) \(loads)stays stopped. To start it: \(after.commandToStart(service))")
+            let state = after.override(of: service).isRemoved ? "removed" : "stopped"
+            lines.append("\(name).\(service) \(loads)stays \(state). To start it: \(after.commandToStart(service))")
         }
         return lines
     }
@@ -120,12 +117,12 @@ extension AppRestore {
         guard !isCopy, let manifest else { return [] }
         var lines: [String] = []
         for volume in plan.parts.values.flatMap(\.volumes).sorted(by: { $0.id < $1.id }) {
-            guard let paths = volume.saved?.excluded?.nonEmpty else { continue }
+            guard let paths = volume.saved?.excluded.nonEmpty else { continue }
             lines.append("volume \(volume.id) comes back without its excluded paths: \(paths.joined(separator: ", "))")
         }
         let then = manifest.state.desiredApp(named: plan.name)
-        if let then, then.rollout?.state == .paused {
-            lines.append("this backup was made during a failed or paused deploy. \(then.adviceToGoBack)")
+        if let then, then.release.stop != nil, then.release.parent != nil {
+            lines.append("this backup was made after a deploy had failed. \(then.adviceToGoBack)")
         }
         guard saved != nil else {
             lines += plan.volumes.filter { current?.app.services(using: $0).isEmpty == true }.map {

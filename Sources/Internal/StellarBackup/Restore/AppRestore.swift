@@ -53,13 +53,6 @@ struct AppRestore: Sendable {
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
         if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
-        if current != nil, current?.restore == nil, plan.possiblyEmpty.contains(where: catalog.exists) {
-            throw StellarError(
-                .failedPrecondition,
-                "this backup does not say which of \(plan.possiblyEmpty.names) its dump has, so the others would be emptied. "
-                    + "List the right ones in backup.replaces, deploy, and try again"
-            )
-        }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
         guard undone == nil else {
             try await unchanged { try await perform(.findOriginals) }
@@ -77,8 +70,6 @@ struct AppRestore: Sendable {
                     throw StellarError(.resourceExhausted, "\(problem). Free some space\(wouldFit ? advice : "")")
                 }
                 erasing.insert(node)
-            } catch  where StellarError(of: error).code == .invalidArgument {
-                plan.warnings.append("an undo needs a newer version of Stellar on \(node) (see: sctl cluster upgrade)")
             }
         }
     }
@@ -95,7 +86,7 @@ struct AppRestore: Sendable {
         if let hold = latest?.restore, saved == nil, hold.source != source {
             throw StellarError(.failedPrecondition, hold.explanation)
         }
-        if saved == nil, !isCopy { try latest?.checkNoUpdate() }
+        if saved == nil, !isCopy { try latest?.checkNoUpdate(available: await apps.context.nodes().availableIDs) }
         guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
         guard isVolumeCopy || latest == nil else {
             throw StellarError(.alreadyExists, "app \(plan.name) already exists; choose another name")
@@ -130,10 +121,12 @@ struct AppRestore: Sendable {
     /// Goes as far as it can without a service's image, unless that would take down an app that has its data.
     private func run(without service: String, because reason: String, canLoadDumps: Bool) async throws {
         let problem = "\(plan.name).\(service) cannot get its image: \(reason)"
-        let deploy = "deploy it with an image that exists: sctl deploy --pull \(service)"
+        let deploy = "deploy it with an image that exists: \(Remedy("deploy", "--pull", service))"
         func commands(restoring volumes: Set<VolumeID>) -> String {
-            volumes.subtracting(plan.missing).sorted().map { "sctl backups restore \($0) --at \(backup?.id ?? "ID")" }
-                .joined(separator: "; ")
+            volumes.subtracting(plan.missing).sorted().map {
+                "\(Remedy("backups", "restore", $0, "--at", backup?.id ?? "ID"))"
+            }
+            .joined(separator: "; ")
         }
         guard saved != nil else {
             throw StellarError(.failedPrecondition, "nothing was changed, because \(problem). First \(deploy)")
@@ -144,7 +137,7 @@ struct AppRestore: Sendable {
             let advice =
                 isIntact
                 ? "To restore only the data: \(commands(restoring: Set(plan.volumes)))"
-                : "To get the data back without that image, run sctl rm \(plan.name), and then this command again"
+                : "To get the data back without that image, run \(Remedy("rm", plan.name)), and then this command again"
             throw StellarError(.failedPrecondition, "nothing was changed, because \(problem). \(advice)")
         }
         var reduced = self
@@ -158,7 +151,8 @@ struct AppRestore: Sendable {
             hasPendingDumps: !canLoadDumps,
             message: "the \(canLoadDumps ? "data" : "files") and secrets of \(plan.name) are restored, but \(problem). "
                 + "To finish, \(deploy)"
-                + (canLoadDumps ? "" : ". Then load the dumps and start the app: \(dumped); sctl start \(plan.name)")
+                + (canLoadDumps
+                    ? "" : ". Then load the dumps and start the app: \(dumped); \(Remedy("start", plan.name))")
         )
     }
 
@@ -187,10 +181,12 @@ struct AppRestore: Sendable {
         var hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
         hold.copy = isCopy ? plan.name : undone == nil ? nil : current?.restore?.copy
         hold.backup = backup?.id
+        hold.postponed = plan.loaders
         let holdsApp = plan.definition != nil || current != nil && !isCopy
         let canUndo = undone == nil && point != nil && point?.obstacle == nil
         let undo =
-            canUndo ? ". To go back to the state before the restore: sctl backups restore \(plan.name) --undo" : ""
+            canUndo
+            ? ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--undo"))" : ""
         try await save(&point, at: point?.stage)
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
         do {
@@ -218,7 +214,7 @@ struct AppRestore: Sendable {
         if let failure { throw notWorking(because: failure, advice: undo) }
         guard undone == nil else { return }
         // Loading one volume's dump changed the settings only for a while, so its undo must not take back a later deploy.
-        if saved == nil, point?.result == point?.definition?.revisionHash,
+        if saved == nil, point?.result == point?.definition?.release.hash,
             point?.secrets == apps.secrets.secrets(of: plan.name).versions
         {
             point?.includesSettings = false
@@ -239,7 +235,7 @@ struct AppRestore: Sendable {
         if !isCopy, let then = undone?.definition ?? saved?.desired, then.isStuckOnMigratedData {
             message += ". A deploy had failed at that time. \(then.adviceToGoBack)"
         } else if advice.isEmpty {
-            message += ". To find the cause: sctl why \(plan.name)"
+            message += ". To find the cause: \(Remedy("why", plan.name))"
         }
         return StartFailure(code: cause.code, message: message + advice)
     }
@@ -283,10 +279,10 @@ struct AppRestore: Sendable {
     /// Ends the hold, and watches the app as a deploy does.
     private func start() async throws {
         guard !removesApp else {
-            try await apps.commands.run(.delete(plan.name)) { _ in }
+            try await apps.commands.run(.delete(plan.name), by: session.requester) { _ in }
             return
         }
-        let definition = plan.definition?.stoppingLoaders
+        let definition = plan.finalDefinition
         if (definition ?? current)?.assignment.entries.isEmpty == false { session.step("Starting \(plan.name)") }
         let step = RestoreStep(definition: definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
         try await apply(step, isWatched: true)
@@ -348,7 +344,7 @@ struct AppRestore: Sendable {
         guard let stage, let key = point?.key else { return }
         point?.stage = stage
         point?.result = apps.context.cache.current.apps[plan.name].map { latest in
-            (latest.restore?.id == plan.attempt ? plan.definition ?? latest : latest).revisionHash
+            (latest.restore?.id == plan.attempt ? plan.definition ?? latest : latest).release.hash
         }
         // The point of the last restore stays valid until this one changes something.
         let older = stage == .planned ? [] : pointKeys.filter { $0 != key }
@@ -368,7 +364,7 @@ struct AppRestore: Sendable {
             let former = current?.volumes.primary(of: volume.id)?.node
             guard isNew || former != nil && former != catalog.primary(of: volume.id)?.node else { continue }
             do {
-                _ = try await apps.volumes.delete("\(volume.id)", on: isNew ? nil : former)
+                _ = try await apps.volumes(for: session.requester).delete("\(volume.id)", on: isNew ? nil : former)
             } catch {
                 session.warn(
                     "the restored data of \(volume.id) was not moved to the trash: \(StellarError(of: error).message)"
@@ -391,7 +387,9 @@ struct AppRestore: Sendable {
     }
 
     private func apply(_ step: RestoreStep, isWatched: Bool = false) async throws {
-        try await apps.commands.run(.restore(plan.name, step), watchesStartup: isWatched) { progress in
+        var request = ChangeRequest(.restore(plan.name, step), by: session.requester)
+        request.watchesStartup = isWatched
+        try await apps.commands.run(request) { progress in
             if case .warning(let text)? = progress.finding { session.warn(text) }
         }
     }

@@ -34,17 +34,16 @@ struct AppSource: Sendable {
             if hasData { base = (backup, manifest) }
             return
         }
-        let (missing, desired) = (missingVolumes, desired)
+        let missing = missingVolumes
         for volume in volumes where missing.contains(volume.status.volume) {
             base.manifest.volumes.append(volume)
             warnings.append("volume \(volume.status.volume) comes from \(backup.title), because later ones lack it")
         }
-        let dumped = (base.manifest.dumps + (base.manifest.spareDumps ?? [])).map(\.replica)
+        let dumped = (base.manifest.dumps + base.manifest.spareDumps).map(\.replica)
         for dump in dumps where !dumped.contains(dump.replica) {
             // A dump must not be loaded on top of newer files.
-            let replaced = Self.volumes(replacedBy: dump, in: desired)
-            let standsAlone = replaced.isEmpty && base.backup.missing.contains("dump \(dump.replica)")
-            guard standsAlone || !missing.isDisjoint(with: replaced) else { continue }
+            let standsAlone = dump.replaces.isEmpty && base.backup.missing.contains("dump \(dump.replica)")
+            guard standsAlone || !missing.isDisjoint(with: dump.replaces) else { continue }
             base.manifest.dumps.append(dump)
             dumpBackup = backup
             warnings.append("the dump of \(dump.replica) comes from \(backup.title), because later ones lack it")
@@ -56,15 +55,11 @@ struct AppSource: Sendable {
         guard isDone else { return }
         warnings.append(
             "\(base.backup.title) does not have all of \(app), so its parts may not fit together. For an older but "
-                + "consistent state, run afterwards: sctl backups restore \(app) --at \(backup.id)"
+                + "consistent state, run afterwards: \(Remedy("backups", "restore", app, "--at", backup.id))"
         )
     }
 
     private var desired: DesiredApp? { base.manifest.state.desiredApp(named: app) }
-
-    static func volumes(replacedBy dump: SavedDump, in desired: DesiredApp?) -> [VolumeID] {
-        dump.replaces ?? desired?.app.service(named: dump.replica.service)?.writtenVolumes(of: dump.replica) ?? []
-    }
 
     /// The volumes that had data and should have been saved, but are in none of the backups so far.
     var missingVolumes: Set<VolumeID> {
@@ -75,7 +70,7 @@ struct AppSource: Sendable {
             return volume.app == app && (users.isEmpty || users.contains { $0.backsUp(volume) })
         }
         return expected.subtracting(base.manifest.volumes.map(\.status.volume))
-            .subtracting(base.manifest.dumps.flatMap { Self.volumes(replacedBy: $0, in: desired) })
+            .subtracting(base.manifest.dumps.flatMap(\.replaces))
     }
 
     /// The services that need a missing volume, and so must wait for the operator.
@@ -90,19 +85,10 @@ struct AppSource: Sendable {
     /// The manifest to restore the app from.
     var manifest: BackupManifest {
         guard case let stopped = stoppedServices, !stopped.isEmpty, var desired else { return base.manifest }
-        for service in stopped { desired.stopped[service] = desired.app.service(named: service)?.replicas }
-        // The restore stops the others once their dumps are loaded.
-        let loading = base.manifest.dumps.filter { $0.replica.app == app }.flatMap {
-            desired.app.requirements(of: $0.replica.service)
+        for service in stopped {
+            desired.impose(.stop(service: service))
+            desired.resize(service)
         }
-        let idle = stopped.filter { !loading.contains($0) }
-        for service in idle {
-            desired.app.setReplicas(of: service, to: 0)
-            for index in desired.rollout?.former.indices ?? 0..<0 {
-                desired.rollout?.former[index].app.setReplicas(of: service, to: 0)
-            }
-        }
-        for (id, _) in desired.assignment.entries where idle.contains(id.service) { desired.assignment[id] = nil }
         var manifest = base.manifest
         manifest.state.replace(desired)
         return manifest
@@ -120,7 +106,7 @@ struct AppSource: Sendable {
 
     /// Warns that the app comes back with a failed version, or without an unfinished one; nil if it does neither.
     var unfinishedDeploy: String? {
-        if desired?.earlierRevisionToRestore != nil {
+        if desired?.earlierReleaseToRestore != nil {
             return "\(backup.title) was made during a deploy of \(app), so the app gets its previous version"
         }
         guard let desired, desired.isStuckOnMigratedData else { return nil }
@@ -135,7 +121,7 @@ struct AppSource: Sendable {
         guard case let stopped = stoppedServices.map({ "\(app).\($0)" }), !stopped.isEmpty else { return problem }
         return
             "\(problem), so these services stay stopped: \(stopped.joined(separator: ", ")). To run them without that "
-            + "data: sctl start \(app)"
+            + "data: \(Remedy("start", app))"
     }
 }
 

@@ -5,15 +5,19 @@ import StellarNet
 import StellarPeers
 import StellarProxy
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
 extension BackupContext {
     /// Implements `Backups.RestoreCluster`, including its last event.
-    package func restoreCluster(_ request: BackupRestoreClusterRequest, report: @escaping BackupReporter) async throws {
-        let session = try session(at: BackupLocation(request.storage), report: report)
+    package func restoreCluster(
+        _ request: BackupRestoreClusterRequest,
+        by requester: Requester,
+        report: @escaping BackupReporter
+    ) async throws {
+        let session = try session(at: BackupLocation(request.storage), for: requester, report: report)
         try await clusterRestoreLock.withLock(.only) {
             session.step("Waiting for the restore that is already running")
         } _: {
@@ -59,18 +63,20 @@ private struct ClusterRestore {
             }
             session.warn("an earlier run finished this restore, so this run changed nothing")
             let idle = try store.keys(in: Tables.apps).filter { try !earlier.restored.contains($0) && !isRunning($0) }
-            var reasons = (earlier.advice ?? [:]).filter { !isDeployed($0.key) }
+            var reasons = earlier.advice.filter { !isDeployed($0.key) }
             for app in idle { reasons[app] = Self.notRunning(app).message }
             return result(backup, notRunning: reasons.sorted(by: <).map { "\($0): \($1)" })
         }
         let manifest = try await session.repository.manifest(of: backup)
-        var status = earlier ?? ClusterRestoreStatus(backup: backup.id, cluster: manifest.state.cluster)
+        var status =
+            earlier
+            ?? ClusterRestoreStatus(backup: backup.id, cluster: manifest.state.cluster, sequence: catalog.nextSequence)
         guard status.cluster == manifest.state.cluster else { throw occupied("has a part of another cluster") }
         status.backup = backup.id
         if begun == nil { status.selection = request.at }
-        let sequence = max(status.sequence ?? catalog.nextSequence, backup.sequence &+ 1)
+        let sequence = max(status.sequence, backup.sequence &+ 1)
         status.sequence = sequence
-        let candidates = catalog.sources(for: backup, selection: status.selection ?? backup.id, before: sequence)
+        let candidates = catalog.sources(for: backup, selection: status.selection, before: sequence)
         let sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
         if earlier == nil || earlier?.backup != backup.id {
             announce(sources.filter { !status.restored.contains($0.app) }, from: backup, in: catalog)
@@ -166,8 +172,8 @@ private struct ClusterRestore {
         }
         for path in backup.hostPaths.keys.map(\.description).sorted() {
             session.warn(
-                "host path \(path) is not restored. Afterwards, run 'sctl backups restore \(path) --as APP.VOLUME' and "
-                    + "'sctl backups setup --remove-host-path \(path)'"
+                "host path \(path) is not restored. Afterwards, run \(Remedy("backups", "restore", path, "--as", "APP.VOLUME")) and "
+                    + "\(Remedy("backups", "setup", "--remove-host-path", path))"
             )
         }
         if !request.rehearsal { session.step("  Once all data is back, the old servers are told to refuse changes") }
@@ -182,8 +188,8 @@ private struct ClusterRestore {
         let duplicates = catalog.duplicates()
         if let other = catalog.backups.last(where: { $0.series > backup.series && duplicates.contains($0.series) }) {
             session.warn(
-                "two clusters have used this location, and backup \(backup.id) is of the original. To get the one that was "
-                    + "restored from it, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
+                "two clusters have used this location, and backup \(backup.id) is of the first. To get the "
+                    + "other one, use --at \(other.id) (\(WallClock.rfc3339(other.time)))"
             )
         }
     }
@@ -207,7 +213,7 @@ private struct ClusterRestore {
     private func occupied(_ reason: String) -> StellarError {
         StellarError(
             .failedPrecondition,
-            "\(context.own) \(reason); restore the cluster on a new or reinstalled server, or restore one app with: sctl backups restore APP"
+            "\(context.own) \(reason); restore the cluster on a new or reinstalled server, or restore one app with: \(Remedy("backups", "restore", "APP"))"
         )
     }
 
@@ -223,26 +229,18 @@ private struct ClusterRestore {
     }
 
     private func checkCanAdoptIdentity(of state: ClusterState) throws {
-        guard let cluster = state.cluster else { return }
-        guard let identity = context.access?.identity else {
-            throw StellarError(
-                .failedPrecondition,
-                "the backup is of a secured cluster; start this node without --insecure and --tls-cert"
-            )
-        }
+        guard let cluster = state.cluster, let identity = context.access?.identity else { return }
         guard identity.own.cluster != cluster else { throw occupied("is a node of the original cluster") }
     }
 
     /// Refuses to make a second cluster that would run the same jobs and write to the same backups.
     private func checkIsGone(_ state: ClusterState) async throws {
         session.step("Checking that the old nodes are gone")
-        let authority = state.authority
+        guard let authority = state.authority else { return }
         let own = await context.cluster.nodes().flatMap { store.outsideAddresses(of: $0.id, announced: $0.address) }
         let living = await withTaskGroup(of: [String].self) { group in
             for (name, addresses) in state.nodes {
-                // Without a CA, any open port counts as a node, so more addresses would mean more false alarms.
-                let probed: [String] = authority == nil ? Array(addresses.prefix(1)) : addresses
-                for address in Set(probed).subtracting(own) {
+                for address in Set(addresses).subtracting(own) {
                     group.addTask { await Self.isNode(at: address, of: authority) ? ["\(name) (\(address))"] : [] }
                 }
             }
@@ -272,11 +270,10 @@ private struct ClusterRestore {
     }
 
     /// The address may belong to someone else by now, so this compares the CA, and sends no credentials.
-    private static func isNode(at address: String, of authority: CertificateAuthority?) async -> Bool {
+    private static func isNode(at address: String, of authority: CertificateAuthority) async -> Bool {
         guard await HostPresence.probe(address) == .accepted, let endpoint = try? StellarEndpoint(address) else {
             return false
         }
-        guard let authority else { return true }
         let announced = try? await APIClient.connected(
             to: endpoint.with(.init(skipVerification: true)),
             options: RPCCallOptions(timeout: .seconds(20))
@@ -319,7 +316,7 @@ private struct ClusterRestore {
         catalog: BackupCatalog
     ) async throws {
         session.step("Restoring logins, secrets and certificates")
-        var changes = Tables.changes(rebuildingFrom: chosen.entries.filter(suitsThisNetwork), latest: latest.entries)
+        var changes = Tables.changes(rebuildingFrom: chosen.entries, latest: latest.entries)
         // The table of secrets lags behind the versions that the apps use, and an app may be deployed instead of restored.
         let current = chosen.desiredApps.map(\.app).flatMap { app in
             app.secretVersions.sorted(by: <).map { Tables.secrets.put($0.value, at: NestedKey(app.name, $0.key)) }
@@ -335,15 +332,6 @@ private struct ClusterRestore {
         }
         if request.rehearsal { changes.append(Tables.backupSettings.put(settings(after: catalog), at: .only)) }
         try await store.write(changes + [Tables.clusterRestore.put(status, at: .only)])
-    }
-
-    /// Leaves out a route that would cut this node off.
-    private func suitsThisNetwork(_ entry: StoreEntry) -> Bool {
-        guard let route = Tables.routes.row(entry)?.value, let own = store.network(of: context.own)?.address,
-            let reason = NodeNetwork.refusal(of: route, hosts: [own])
-        else { return true }
-        session.warn("the route to \(route.destination) was not restored: \(reason)")
-        return false
     }
 
     private func settings(after catalog: BackupCatalog) -> BackupSettings {
@@ -395,7 +383,7 @@ private struct ClusterRestore {
             request.rehearsal
             ? ""
             : " To go on without these parts, turn backups on with the same password and credentials: "
-                + "sctl --context \(request.context.nonEmpty?.prefix(Self.maximumContextName) ?? "NAME") backups setup \(session.repository.location.url)"
+                + "\(Remedy("--context", request.context.nonEmpty?.prefix(Self.maximumContextName) ?? "NAME", "backups", "setup", session.repository.location.url))"
         throw StellarError(
             .failedPrecondition,
             "cannot restore \((failures + reasons).joined(separator: "; ")). Everything else is back. Run this command again to retry.\(advice)"
@@ -405,18 +393,18 @@ private struct ClusterRestore {
     private func restore(_ source: AppSource, status: inout ClusterRestoreStatus) async throws {
         let app = source.app
         guard !isDeployed(app) else {
-            if let advice = status.advice?[app] { throw StellarError(.failedPrecondition, advice) }
+            if let advice = status.advice[app] { throw StellarError(.failedPrecondition, advice) }
             return try await waitUntilRunning(app)
         }
-        status.advice?[app] = nil
+        status.advice[app] = nil
         try await store.update(.only, in: Tables.clusterRestore, to: status)
         do {
             try await session.restoreApp(app, from: source.manifest, of: source.dumpBackup ?? source.backup)
         } catch  where !isDeployed(app) || (error as? MissingImage)?.hasPendingDumps == true {
             let advice =
                 (error as? MissingImage)?.message
-                ?? "it was deployed before its data was restored; run: sctl backups restore \(app) --at \(source.backup.id)"
-            status.advice = (status.advice ?? [:]).merging([app: advice]) { $1 }
+                ?? "it was deployed before its data was restored; run: \(Remedy("backups", "restore", app, "--at", source.backup.id))"
+            status.advice[app] = advice
             try await store.update(.only, in: Tables.clusterRestore, to: status)
             throw error
         }
@@ -437,7 +425,7 @@ private struct ClusterRestore {
     }
 
     private func waitUntilRunning(_ app: String) async throws {
-        session.step("Waiting for \(app), which already has its data, to start (see: sctl why \(app))")
+        session.step("Waiting for \(app), which already has its data, to start (see: \(Remedy("why", app)))")
         let end = context.clock.now + Self.startLimit
         while try !isRunning(app) {
             guard context.clock.now < end else { throw Self.notRunning(app) }
@@ -448,7 +436,7 @@ private struct ClusterRestore {
     private static func notRunning(_ app: String) -> StellarError {
         StellarError(
             .failedPrecondition,
-            "its data is restored, but it does not run. Find the cause with 'sctl why \(app)', and deploy a version that works"
+            "its data is restored, but it does not run. Find the cause with \(Remedy("why", app)), and deploy a version that works"
         )
     }
 }

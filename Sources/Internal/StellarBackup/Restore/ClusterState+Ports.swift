@@ -26,9 +26,7 @@ extension ClusterState {
             var view = NodeView.unknown(row.key)
             view.labels = overrides.first { $0.key == row.key }?.value.applied(to: [:]) ?? [:]
             if view.labels[NodeGroups.label] == nil { view.labels[NodeGroups.label] = group?.name }
-            var node = PortNode(view, addresses: row.value)
-            node.isNewcomer = group?.isNewcomer == true
-            return node
+            return PortNode(view, addresses: row.value)
         }
     }
 }

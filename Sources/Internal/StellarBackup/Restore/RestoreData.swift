@@ -65,13 +65,13 @@ struct RestoreData: BackupTask {
         case .verify: try await verify(in: session)
         case .erase:
             try await waitUntilUnused(context)
-            try await context.reconciler.volumes.erase(volumes.map(\.id), of: app)
+            try await context.reconciler.volumes.erase(volumes.map(\.id), of: app, by: session.requester)
         case .findOriginals: try await findOriginals(context)
         case .download: try await context.stagingLock.withLock(app) { try await download(in: session) }
         case .check: try await check(context)
         case .install(let known, let isNew):
             return try await context.stagingLock.withLock(app) {
-                try await install(context, known: known, isNew: isNew)
+                try await install(context, known: known, isNew: isNew, by: session.requester)
             }
         case .load(let service):
             for dump in dumps where dump.replica.service == service { try await load(dump, in: session) }
@@ -141,7 +141,7 @@ struct RestoreData: BackupTask {
             guard try await !context.reconciler.volumes.reserveData(of: claim) else { continue }
             throw StellarError(
                 .notFound,
-                "\(context.own) no longer has the earlier data of volume \(claim.volume). To restore another backup, see: sctl backups list"
+                "\(context.own) no longer has the earlier data of volume \(claim.volume). To restore another backup, see: \(Remedy("backups", "list"))"
             )
         }
         try await checkNoRuns(context)
@@ -161,7 +161,7 @@ struct RestoreData: BackupTask {
         where user.isTemporary && !runs.contains(user) {
             throw StellarError(
                 .failedPrecondition,
-                "\"sctl run \(app).\(user.service)\" is using the volumes; wait for it to finish"
+                "\(Remedy("run", "\(app).\(user.service)")) is using the volumes; wait for it to finish"
             )
         }
     }
@@ -173,14 +173,23 @@ struct RestoreData: BackupTask {
         }
     }
 
-    private func install(_ context: BackupContext, known: VolumeCatalog, isNew: Bool) async throws -> [VolumeClaim] {
+    private func install(
+        _ context: BackupContext,
+        known: VolumeCatalog,
+        isNew: Bool,
+        by requester: Requester
+    ) async throws -> [VolumeClaim] {
         try await waitUntilUnused(context)
         var claims: [VolumeClaim] = []
         for volume in volumes {
             if let original = volume.original {
                 try await discardDownloads(context)
                 claims.append(
-                    try await context.reconciler.volumes.recover(original, known: known.claims(of: volume.id))
+                    try await context.reconciler.volumes.recover(
+                        original,
+                        known: known.claims(of: volume.id),
+                        by: requester
+                    )
                 )
                 continue
             }
@@ -189,7 +198,8 @@ struct RestoreData: BackupTask {
                 from: volume.saved == nil ? .empty : .staged(token: token),
                 known: known.claims(of: volume.id),
                 isNew: isNew,
-                needsAdmin: volume.saved?.status.needsAdmin ?? false
+                needsAdmin: volume.saved?.status.needsAdmin ?? false,
+                by: requester
             )
             claims.append(claim)
         }

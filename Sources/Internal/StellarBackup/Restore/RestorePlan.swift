@@ -1,6 +1,7 @@
 import StellarCore
 import StellarOrchestrator
 import StellarState
+import StellarStore
 
 /// Decides what a restore puts on which node, and adapts the app to the nodes that the cluster has now.
 struct RestorePlan: Sendable {
@@ -8,26 +9,36 @@ struct RestorePlan: Sendable {
     let name: String
     let attempt: UInt64
     private var input: PlacementInput
+    private let policy: PrivilegePolicy
     /// The app's state after the restore; nil if only volumes are restored.
     private(set) var definition: DesiredApp?
+    /// The overrides of the services that ``definition`` runs only so that a dump can load.
+    private(set) var loaders: [String: ServiceOverride] = [:]
     /// The work of each node.
     private(set) var parts: [String: RestoreData] = [:]
     /// The services whose jobs and `pre_start` steps must run.
     private(set) var reruns: Set<String> = []
     /// The volumes that the app uses, but that the backup does not have.
     private(set) var missing: [VolumeID] = []
-    /// The volumes that are emptied for a dump of version 0.4.0, which probably has the data of only one.
-    private(set) var possiblyEmpty: [VolumeID] = []
     /// The replicas whose dumps are loaded into an existing database.
     private(set) var dumpsWithoutVolumes: [ContainerID] = []
     /// The differences from the backup.
     var warnings: [String] = []
 
     /// - Parameter input: has only the nodes that respond, and the volumes that are on them.
-    init(for name: String, attempt: UInt64, input: PlacementInput) {
+    init(for name: String, attempt: UInt64, input: PlacementInput, policy: PrivilegePolicy) {
         self.name = name
         self.attempt = attempt
         self.input = input
+        self.policy = policy
+    }
+
+    /// ``definition`` without the replicas that run only to load the dumps.
+    var finalDefinition: DesiredApp? {
+        var final = definition
+        for (service, override) in loaders.sorted(by: { $0.key < $1.key }) { final?.impose(override, on: service) }
+        final?.removeIdleReplicas()
+        return final
     }
 
     var volumes: [VolumeID] { parts.values.flatMap(\.volumes).map(\.id).sorted() }
@@ -67,7 +78,7 @@ struct RestorePlan: Sendable {
         let best = (permitted.nonEmpty ?? input.nodes).min { rank($0) < rank($1) }?.id
         let former = allowed.first { $0 == saved.status.claim.node }
         guard let node = assigned ?? home ?? former ?? best else {
-            throw StellarError(.unavailable, "no node can take volume \(id) (see: sctl cluster health)")
+            throw StellarError(.unavailable, "no node can take volume \(id) (see: \(Remedy("cluster", "health")))")
         }
         self[node].volumes.append(.init(id: id, saved: saved))
     }
@@ -84,25 +95,19 @@ struct RestorePlan: Sendable {
             service.name
         )
         var emptied = Set(service.writtenVolumes(of: replica)).subtracting(volumes)
-        if dump.commands.replaces != nil, let replaced = dump.replaces {
-            emptied = Set(replaced.map { $0.moved(to: name) })
+        if dump.commands.replaces != nil {
+            emptied = Set(dump.replaces.map { $0.moved(to: name) })
         } else if isDeclared, let mounts = service.replacedMounts {
             emptied = Set(mounts.map { $0.id(for: replica) })
-        } else if dump.replaces != nil,
-            !emptied.isEmpty
-                || desired.app.mayDuplicate(
-                    dumpOf: service.name,
-                    in: parts.values.flatMap(\.volumes).compactMap(\.saved)
-                )
+        } else if !emptied.isEmpty
+            || desired.app.mayDuplicate(
+                dumpOf: service.name,
+                in: parts.values.flatMap(\.volumes).compactMap(\.saved)
+            )
         {
             return warnings.append(
                 "the dump of \(dump.replica) is not loaded, because the volumes may have the same data. To load it, "
                     + "list the volumes that it replaces in backup.replaces, deploy, and restore again"
-            )
-        } else if emptied.count > 1 {
-            possiblyEmpty += emptied.sorted()
-            warnings.append(
-                "of \(emptied.sorted().names), those that are not in the dump of \(dump.replica) start empty"
             )
         }
         if emptied.isEmpty { dumpsWithoutVolumes.append(replica) }
@@ -142,14 +147,16 @@ struct RestorePlan: Sendable {
     }
 
     /// Gives the app other versions of its secrets.
-    mutating func pinSecrets(to versions: [String: String]) { definition?.app.pinSecrets(to: versions) }
+    mutating func pinSecrets(to versions: [String: String]) { definition?.release.pinSecrets(to: versions) }
 
     /// Leaves out the dumps, and stops the app so that it does not serve without their data.
     mutating func keepOnlyFiles() {
+        definition = finalDefinition
+        loaders = [:]
         for service in definition?.app.services ?? [] where !service.isGlobal && service.replicas > 0 {
-            definition?.stopped[service.name] = service.replicas
+            definition?.impose(.stop(service: service.name))
         }
-        definition = definition?.stoppingLoaders
+        definition?.removeIdleReplicas()
         for node in parts.keys {
             self[node].dumps = []
             self[node].volumes.removeAll { $0.saved == nil }
@@ -167,11 +174,11 @@ struct RestorePlan: Sendable {
     ) throws {
         var desired = copy(of: old, replacing: current)
         // Undoing a restore that left the group brings the whole app back.
-        if let group = old.group, group != desired.group {
-            desired.group = group
+        if old.group != desired.group {
+            desired.group = old.group
             desired.assignment = old.assignment
         }
-        desired.keepReplicaCounts(of: current, loading: dumped)
+        loaders = desired.keepOverrides(of: current, loading: dumped)
         reruns = old.servicesAwaitingSteps
         for service in finished.sorted() { skipFinished(service, in: &desired) }
         desired.removeIdleReplicas()
@@ -189,8 +196,8 @@ struct RestorePlan: Sendable {
 
     private mutating func skipFinished(_ service: String, in desired: inout DesiredApp) {
         guard desired.app.service(named: service)?.isGlobal == false else { return }
-        desired.setReplicas(of: service, to: 0)
-        desired.scaled.remove(service)
+        desired.release.app.setReplicas(of: service, to: 0)
+        desired.release.overrule(.count, of: service, at: desired.stamp(notBefore: .zero))
         warnings.append("\(name).\(service) had finished, so it does not run until the next deploy")
     }
 
@@ -210,7 +217,7 @@ struct RestorePlan: Sendable {
         var desired = copy(of: old, replacing: current)
         let covered = Set(saved.volumes.map { $0.status.volume.moved(to: name) }).union(intact)
         let dumped = saved.dumps.map(\.replica.service)
-        desired.keepReplicaCounts(of: current, loading: dumped)
+        loaders = desired.keepOverrides(of: current, loading: dumped)
         for (index, service) in desired.app.services.enumerated() {
             if name != old.app.name {
                 drop(DroppedSetting.shared, from: &desired.app.services[index], because: "it is a copy")
@@ -229,7 +236,7 @@ struct RestorePlan: Sendable {
             }
         }
         try place(&desired)
-        if old.isAdminOnly, !desired.isAdminOnly {
+        if old.isAdminOnly(under: policy), !desired.isAdminOnly(under: policy) {
             warnings.append("\(name) no longer needs the admin role, so the deploy role can read its secrets and data")
         }
         definition = desired
@@ -249,26 +256,23 @@ struct RestorePlan: Sendable {
 
     /// The settings of an app, without its rollout and its volume claims.
     private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
-        let revision = old.earlierRevisionToRestore ?? Rollout.OldRevision(app: old.app, images: old.images)
-        var desired = DesiredApp(
-            app: revision.app.renamed(to: name),
-            assignment: Assignment(),
-            createdAt: old.createdAt,
-            images: revision.images
+        var desired = DesiredApp(app: App(name: name), assignment: Assignment(), createdAt: old.createdAt)
+        let release = old.earlierReleaseToRestore ?? old.release
+        desired.release = release
+        desired.release.app = release.app.renamed(to: name)
+        desired.release.upgradedReplicas = Dictionary(
+            uniqueKeysWithValues: release.upgradedReplicas.map { id, service in
+                (id.moved(to: name), App(name: id.app, services: [service]).renamed(to: name).services[0])
+            }
         )
+        desired.overrides = old.overrides
         desired.isRestricted = old.isRestricted
-        desired.scopesPorts = current == nil ? true : current?.scopesPorts
         desired.imageVolumes = old.imageVolumes
-        desired.group = current == nil ? old.group ?? (input.supportsGroups ? NodeGroups.main : nil) : current?.group
+        desired.group = current?.group ?? old.group
         desired.imagePlatforms = old.imagePlatforms
-        desired.stopped = old.stopped
-        desired.scaled = old.scaled
-        desired.declaredReplicas = current?.declaredReplicas ?? old.declaredReplicas
         // A command from the deploy role must not run in an app that only admins control.
-        let acceptsCommands = !desired.isAdminOnly || current?.isAdminOnly == true
-        let remaining = Set(old.assignment.entries.map(\.slot.service))
+        let acceptsCommands = !desired.isAdminOnly(under: policy) || current?.isAdminOnly(under: policy) == true
         for (index, service) in desired.app.services.enumerated() {
-            if old.rollout == nil, !remaining.contains(service.name) { desired.app.services[index].replicas = 0 }
             // A mistake in a restore command shows only now, so the user must be able to correct it.
             if acceptsCommands, let deployed = current?.app.service(named: service.name)?.backup.commands,
                 deployed.dump == service.backup.commands?.dump
@@ -320,10 +324,8 @@ struct RestorePlan: Sendable {
             replaceMissingHostPaths(of: &desired.app.services[index])
         }
         desired.addImageVolumes([:])
-        if desired.group != nil { desired.chooseGroup(input, keeping: desired.assignment, mayLeave: true) }
+        desired.chooseGroup(input, keeping: desired.assignment, mayLeave: true)
         input.group = desired.group
-        // An app that predates groups may also leave its nodes if none of them is available.
-        input.ignoresGroups = input.group == nil && !input.nodes.contains(where: input.isInGroup)
         for index in desired.app.services.indices {
             drop(
                 obstacles(toServiceAt: index, of: desired),
@@ -331,7 +333,8 @@ struct RestorePlan: Sendable {
                 because: "it would not fit on the available nodes"
             )
         }
-        desired.app = try desired.app.validated()
+        // The mix of versions after a stopped deploy need not be a valid file.
+        if desired.release.stop == nil { desired.app = try desired.app.validated() }
         desired.assignment = try assign(desired.app, keeping: desired.assignment)
         desired.countGlobalReplicas()
     }
@@ -377,66 +380,62 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
-    /// Whether a deploy's new code may have changed the data, so that the previous version cannot read it.
-    var dataMayNeedNewVersion: Bool {
-        guard let rollout else { return false }
-        return rollout.migrated != nil
-            || pinned.services.contains { service in
-                let isReplaced =
-                    service.job == nil && rollout.stages[service.name] == nil && !rollout.isChanging(service.name)
-                    && !rollout.absentServices.contains(service.name)
-                // Before the migrations, a service such as a database can have changed only its own data.
-                return isReplaced
-                    && (hasPendingSteps
-                        ? upgradesOwnData(service) : service.update.onFailure != .rollback && hasNewCode(service))
-            }
-    }
-
-    /// The previous version, if a deploy is paused or has yet to run its migrations, and the data still fits that version.
-    var earlierRevisionToRestore: Rollout.OldRevision? {
-        guard let rollout, canRollBack, !dataMayNeedNewVersion, rollout.state == .paused || hasPendingSteps
-        else { return nil }
-        return rollout.former[0]
+    /// The previous release, if a deploy has yet to run its migrations, and the data still fits that release.
+    var earlierReleaseToRestore: Release? {
+        guard let rollout, hasPendingSteps else { return nil }
+        // Before the migrations, a service such as a database can have changed only its own data.
+        let hasUpgraded = pinned.services.contains {
+            $0.job == nil && rollout.stages[$0.name] == nil && !rollout.isChanging($0.name) && upgradesOwnData($0)
+        }
+        return hasUpgraded ? nil : rollbackTarget
     }
 
     /// The services whose jobs or `pre_start` steps have yet to succeed for the version that a restore brings back.
     var servicesAwaitingSteps: Set<String> {
-        guard let rollout, earlierRevisionToRestore == nil else { return [] }
+        guard let rollout, earlierReleaseToRestore == nil else { return [] }
         return Set(rollout.stages.filter { !$0.value.steps.isEmpty }.keys)
     }
 
-    /// Whether the operator has stopped a service, or scaled it to zero.
+    /// Whether the operator has stopped or removed a service, or scaled it to zero.
     func isTurnedOff(_ service: String) -> Bool {
-        stopped[service] != nil || scaled.contains(service) && app.service(named: service)?.replicas == 0
+        override(of: service).isStopped || override(of: service).replicas == 0
     }
 
-    /// Keeps what the operator has started, stopped and scaled since this state was saved.
+    /// Keeps what the operator has started, stopped, scaled and removed since this state was saved.
     ///
-    /// - Parameter dumped: the services that must run, with their dependencies, to load a dump. ``stoppingLoaders`` stops them afterwards.
-    fileprivate mutating func keepReplicaCounts(of current: DesiredApp?, loading dumped: [String]) {
-        let loaders = dumped.flatMap(app.requirements(of:)).filter { app.service(named: $0)?.job == nil }
-        for service in app.services where !service.isGlobal {
+    /// - Parameter dumped: the services that must run, with their dependencies, to load a dump.
+    /// - Returns: the overrides that those services get afterwards.
+    fileprivate mutating func keepOverrides(
+        of current: DesiredApp?,
+        loading dumped: [String]
+    ) -> [String: ServiceOverride] {
+        let (saved, needed) = (self, dumped.flatMap(app.requirements(of:)))
+        var postponed: [String: ServiceOverride] = [:]
+        overrides = current?.overrides ?? [:]
+        for service in saved.release.app.services {
             let name = service.name
-            guard let current, current.app.service(named: name)?.isGlobal == false,
-                let wanted = current.wantedReplicas(of: name), var count = wantedReplicas(of: name)
-            else { continue }
-            // Replicas that have their own data come back in the number that was saved.
-            let hasOwnData = dumped.contains(name) || wanted > 0 && service.volumes.contains { $0.scope == .replica }
-            if count == 0 && scaled.contains(name) || current.scaled.contains(name) && !hasOwnData {
-                count = wanted
-                scaled.insert(name)
+            var kept = saved.override(of: name)
+            if let current, let now = current.release.app.service(named: name) {
+                let latest = current.restore?.postponed[name] ?? current.override(of: name)
+                // Replicas that have their own data come back in the number that was saved.
+                let hasOwnData = dumped.contains(name) || service.volumes.contains { $0.scope == .replica }
+                if kept.replicas == 0 || latest.replicas != nil && (!hasOwnData || latest.replicas == 0) {
+                    kept = latest
+                    // The next deploy of an unchanged file must not count as a change of the number.
+                    if !service.isGlobal, !now.isGlobal { release.app.setReplicas(of: name, to: now.replicas) }
+                }
+                kept.isStopped = latest.isStopped
+            } else if let latest = current?.override(of: name, in: saved.release), latest.isRemoved {
+                kept = latest
             }
-            stopped[name] = current.isTurnedOff(name) && count > 0 ? count : nil
-            setReplicas(of: name, to: current.isTurnedOff(name) && !loaders.contains(name) ? 0 : count)
+            if needed.contains(name), service.job == nil, kept.isStopped || kept.replicas == 0 {
+                postponed[name] = kept
+                kept = ServiceOverride()
+                kept.replicas = saved.wantedReplicas(of: name).map { max($0, 1) }
+            }
+            impose(kept, on: name)
         }
-    }
-
-    /// The state without the stopped services that ran only to load their dumps.
-    var stoppingLoaders: DesiredApp {
-        var final = self
-        for service in stopped.keys { final.setReplicas(of: service, to: 0) }
-        final.removeIdleReplicas()
-        return final
+        return postponed
     }
 
     fileprivate mutating func removeIdleReplicas() {
@@ -446,9 +445,8 @@ extension DesiredApp {
     }
 
     /// Whether the app has settings that keep the deploy role from changing it.
-    fileprivate var isAdminOnly: Bool {
-        let policy = Requester.current.policy
-        return !isRestricted && app.services.contains { !policy.privileges(of: $0).isEmpty }
+    fileprivate func isAdminOnly(under policy: PrivilegePolicy) -> Bool {
+        !isRestricted && app.services.contains { !policy.privileges(of: $0).isEmpty }
     }
 }
 

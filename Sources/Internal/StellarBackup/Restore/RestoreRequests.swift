@@ -53,7 +53,7 @@ extension BackupSession {
             throw StellarError(
                 .notFound,
                 "no backup was made in this cluster for the last deploy of \(names.app). To go back to another one: "
-                    + "sctl backups restore \(names.app) --at ID (see: sctl backups list)"
+                    + "\(Remedy("backups", "restore", names.app, "--at", "ID")) (see: \(Remedy("backups", "list")))"
             )
         }
         let chosen =
@@ -77,7 +77,7 @@ extension BackupSession {
             throw StellarError(
                 .failedPrecondition,
                 "backup \(backup.id) lacks \(place), so the old version would run on newer data. To restore the rest anyway: "
-                    + "sctl backups restore \(names.app) --at \(backup.id)"
+                    + "\(Remedy("backups", "restore", names.app, "--at", backup.id))"
             )
         }
         restore.backup = backup
@@ -140,7 +140,10 @@ extension BackupSession {
         if let failing { return failing }
         let scope = at.isEmpty ? "at this location" : "that matches \(at)"
         let cause = skipped.first.map { ": \($0)" } ?? ""
-        throw StellarError(.notFound, "there is no backup of \(subject) \(scope)\(cause) (see: sctl backups list)")
+        throw StellarError(
+            .notFound,
+            "there is no backup of \(subject) \(scope)\(cause) (see: \(Remedy("backups", "list")))"
+        )
     }
 
     /// - Parameter isPartial: whether the backup failed to save some volumes. They are then left alone, even if unreachable.
@@ -159,7 +162,7 @@ extension BackupSession {
         let intact = reports.filter {
             isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
         }
-        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input)
+        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input, policy: context.policy)
         try plan.add(
             saved,
             replacing: current,
@@ -181,7 +184,7 @@ extension BackupSession {
         from manifest: BackupManifest,
         current: DesiredApp?
     ) async throws -> AppRestore {
-        let advice = "restore the whole app: sctl backups restore \(volume.app)"
+        let advice = "restore the whole app: \(Remedy("backups", "restore", volume.app))"
         let input = try await context.placementInput(restoring: current?.app ?? App(name: target.app))
         if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
             throw StellarError(
@@ -189,15 +192,15 @@ extension BackupSession {
                 "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
             )
         }
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input)
+        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
         let files = manifest.volumes.first { $0.status.volume == volume }
         if let current, target == volume {
             // An interrupted attempt has left the app without its rollout, host names and ports.
             let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
             let settings = current.restore == nil ? current : point?.definition ?? current
-            if files == nil || settings.awaitsFirstSteps {
+            if files == nil {
                 try plan.add(
-                    files == nil ? manifest.dumps(thatFill: volume) : [],
+                    manifest.dumps(thatFill: volume),
                     to: settings,
                     replacing: current,
                     finished: current.finishedServices(status: context.apps.context.store.status)
@@ -227,8 +230,8 @@ extension BackupSession {
         let apps = context.apps
         let current = await apps.commands.latest(app)
         let advice =
-            "To go back to a backup: sctl backups restore \(app) --at ID (see: sctl backups list)"
-            + (current?.restore == nil ? "" : ". To give up, and deploy the app afresh: sctl rm \(app)")
+            "To go back to a backup: \(Remedy("backups", "restore", app, "--at", "ID")) (see: \(Remedy("backups", "list")))"
+            + (current?.restore == nil ? "" : ". To give up, and deploy the app afresh: \(Remedy("rm", app))")
         guard let point = apps.context.cache.restorePoint(of: app, now: context.clock.unixSeconds) else {
             throw StellarError(
                 .notFound,
@@ -238,7 +241,7 @@ extension BackupSession {
         if let volume, !point.volumes.contains(where: { $0.id == volume }) {
             throw StellarError(
                 .notFound,
-                "the last restore of \(app) did not replace \(volume). To get its data from the trash: sctl volumes undelete \(volume)"
+                "the last restore of \(app) did not replace \(volume). To get its data from the trash: \(Remedy("volumes", "undelete", volume))"
             )
         }
         if let obstacle = point.obstacle {
@@ -247,7 +250,7 @@ extension BackupSession {
         let catalog = apps.context.cache.volumeCatalog(of: app)
         try point.checkVolumesStayTogether(in: point.includesSettings ? point.definition : current, catalog)
         let input = try await context.placementInput(restoring: point.definition?.app ?? App(name: app))
-        var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input)
+        var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input, policy: context.policy)
         try plan.undo(to: point, replacing: current, volumes: catalog)
         let secrets = apps.secrets.secrets(of: app)
         let stored = point.secrets.filter { secrets.value(of: $0.key, version: $0.value) != nil }
@@ -255,7 +258,7 @@ extension BackupSession {
             guard let version = secrets.versions[name] else {
                 throw StellarError(
                     .failedPrecondition,
-                    "secret \(name) was deleted; set it first: sctl secrets set \(app).\(name)"
+                    "secret \(name) was deleted; set it first: \(Remedy("secrets", "set", "\(app).\(name)"))"
                 )
             }
             plan.pinSecrets(to: [name: version])
@@ -305,18 +308,13 @@ private struct SavedParts {
 }
 
 extension DesiredApp {
-    /// Whether jobs or `pre_start` steps have yet to succeed in the app's first deploy.
-    fileprivate var awaitsFirstSteps: Bool { rollout?.isFirstDeploy == true && hasPendingSteps }
-
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
-    var isStuckOnMigratedData: Bool {
-        guard let rollout, rollout.state == .paused, !rollout.reason.isEmpty else { return false }
-        return dataMayNeedNewVersion || hasFailedRollback
-    }
+    var isStuckOnMigratedData: Bool { release.stop?.mayHaveMigrated == true }
 
     /// Tells the user how to get the state before the last deploy.
     var adviceToGoBack: String {
-        "For the state before that deploy: sctl backups restore \(app.name) --at \(deployBackup ?? "ID (see: sctl backups list)")"
+        "For the state before that deploy: \(Remedy("backups", "restore", app.name, "--at", deployBackup ?? "ID"))"
+            + (deployBackup == nil ? " (see: \(Remedy("backups", "list")))" : "")
     }
 }
 
@@ -366,7 +364,7 @@ extension RestorePoint {
             }
             throw StellarError(
                 .failedPrecondition,
-                "the earlier data of \(claim.volume) is on \(node). Move back first: sctl volumes move \(moved) --to \(node)"
+                "the earlier data of \(claim.volume) is on \(node). Move back first: \(Remedy("volumes", "move", moved, "--to", node))"
             )
         }
     }
@@ -375,24 +373,18 @@ extension RestorePoint {
 extension BackupManifest {
     /// The volumes that were saved as files or as a dump.
     fileprivate var savedVolumes: [VolumeID] {
-        Set(volumes.map(\.status.volume) + dumps.flatMap(volumes(in:))).sorted()
+        Set(volumes.map(\.status.volume) + dumps.flatMap(\.replaces)).sorted()
     }
 
     /// The dumps with data of a volume, and those of any other volume that loading them empties.
     fileprivate func dumps(thatFill volume: VolumeID) -> [SavedDump] {
         var emptied: Set = [volume]
         while true {
-            let needed = dumps.filter { !emptied.isDisjoint(with: volumes(in: $0)) }
-            let all = emptied.union(needed.flatMap(volumes(in:)))
+            let needed = dumps.filter { !emptied.isDisjoint(with: $0.replaces) }
+            let all = emptied.union(needed.flatMap(\.replaces))
             if all == emptied { return needed }
             emptied = all
         }
-    }
-
-    /// The volumes whose data a dump has.
-    func volumes(in dump: SavedDump) -> [VolumeID] {
-        dump.replaces
-            ?? AppSource.volumes(replacedBy: dump, in: state.desiredApp(named: dump.replica.app))
     }
 }
 

@@ -50,7 +50,7 @@ extension SavedApp {
             )
         }
         volumes = manifest.volumes.filter { $0.status.volume.app == app }
-        dumps = (manifest.dumps + (manifest.spareDumps ?? [])).filter { $0.replica.app == app }
+        dumps = (manifest.dumps + manifest.spareDumps).filter { $0.replica.app == app }
         finished =
             desired?.finishedServices {
                 entry(NestedKey($1, $0), in: Tables.replicas).flatMap(Tables.replicas.row)?.value

@@ -27,8 +27,8 @@ extension BackupCatalog {
         }
     }
 
-    /// The series of the clusters that were restored from one that still makes backups, without recording that they replace it, as
-    /// in version 0.4.0. The location then remains the original's.
+    /// The series of the clusters that share the location with an earlier one that they have not replaced, as when both were set up
+    /// while it was empty. The location then remains the earlier cluster's.
     ///
     /// - Parameter series: those to test; by default, all that have a backup.
     func duplicates(among series: [Int64]? = nil) -> Set<Int64> {

@@ -59,17 +59,18 @@ package final class RetirementWatch: Sendable {
         guard let summary = retirement?.summary(for: context.own) else { return nil }
         guard !isReinstated else {
             return "\(summary), so the backups that it now makes at this location are skipped in a cluster restore. "
-                + "Choose a new location with: sctl backups setup URL"
+                + "Choose a new location with: \(Remedy("backups", "setup", "URL"))"
         }
         return
-            "\(summary), so it refuses changes. Use the current cluster (see: sctl context list, or set STELLAR_ADDR to "
+            "\(summary), so it refuses changes and does not report on apps or volumes. "
+            + "Use the current cluster (see: \(Remedy("context", "list")), or set STELLAR_ADDR to "
             + "one of its nodes), and shut this server down. If that is wrong, or to keep using it anyway, run on it as root: "
-            + "sctl node uncordon \(context.own) --reinstate"
+            + "\(Remedy("node", "uncordon", context.own, "--reinstate"))"
     }
 
-    /// Throws if this node refuses changes.
-    package func checkAcceptsChanges() async throws {
-        guard await refusesChanges(waiting: Self.changeLimit), let problem else { return }
+    /// Throws if this node was replaced or removed. Only a change waits for the storage to find that out.
+    package func checkIsInService(beforeChange: Bool) async throws {
+        guard await refusesChanges(waiting: beforeChange ? Self.changeLimit : .zero), let problem else { return }
         throw StellarError(.failedPrecondition, problem)
     }
 
@@ -78,7 +79,7 @@ package final class RetirementWatch: Sendable {
 
     private func refusesChanges(waiting limit: Duration) async -> Bool {
         guard let settings, !isReinstated else { return false }
-        if retirement == nil, !settings.predatesRotation { await waitForCheck(upTo: limit) }
+        if retirement == nil, !settings.predatesRotation, limit > .zero { await waitForCheck(upTo: limit) }
         return retirement != nil
     }
 
@@ -135,7 +136,7 @@ package final class RetirementWatch: Sendable {
     }
 
     private func check(_ settings: BackupSettings) async throws {
-        let session = try context.session(at: settings.location)
+        let session = try context.session(at: settings.location, for: .daemon)
         let catalog = try await read(session, settings: settings)
         // A node that was given up must not retire the nodes that replaced it.
         guard retirement == nil else { return }

@@ -10,7 +10,7 @@ struct ClusterAccessGroup: AsyncParsableCommand {
         commandName: "access",
         abstract: "Manage who can use the cluster remotely.",
         discussion: """
-            Root on a node always has full access through that node's daemon, and does not need a login.
+            Root on a node has full access to all nodes of its cluster, and does not need a login.
             """,
         subcommands: [ClusterAccessGrant.self, ClusterAccessList.self, ClusterAccessRevoke.self, ClusterAccessCA.self]
     )
@@ -29,6 +29,9 @@ struct ClusterAccessGrant: Verb {
               deploy   Also change apps, except privileged ones
               admin    Do everything
 
+            A login with --apps guards against mistakes, not against an attacker. To give its apps a wildcard host \
+            name, a shared network or a published port, an admin must deploy that change once.
+
             EXAMPLES:
               sctl cluster access grant alice --role admin > alice.login
               sctl cluster access grant ci --role deploy --apps 'shop-*' > ci.login
@@ -45,7 +48,13 @@ struct ClusterAccessGrant: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @Argument(help: "The user's name, such as alice or ci. It appears in logs and events.") var name: String
     @Option(help: "The role to grant.") var role: Role
-    @OptionGroup var limits: LoginLimits
+    @Option(
+        help: ArgumentHelp(
+            "Limit the login to apps that match this pattern. Can be repeated. (default: all apps)",
+            valueName: "pattern"
+        )
+    )
+    var apps: [String] = []
     @Option(
         help: ArgumentHelp("How long the login is valid, such as 90d or 12h. (default: 365d)", valueName: "duration")
     )
@@ -56,24 +65,21 @@ struct ClusterAccessGrant: Verb {
     func validate() throws { _ = try lifetime(ttl) }
 
     func run() async throws {
-        var request = limits.request(name: name, role: role)
+        var request = AccessGrantRequest()
+        request.name = name
+        request.role = role.rawValue
+        request.apps = apps
         request.bearer = token
         if let lifetime = try lifetime(ttl) { request.lifetime = .init(clamping: lifetime) }
         let response = try await withClient { [request] in try await $0.access.grant(request) }
-        guard response.credential.shared == request.shared else {
-            throw Failure("this node is too old for --hosts, --networks and --ports; run: sctl cluster upgrade")
-        }
-        let scope = limits.apps.isEmpty ? "in the cluster" : "for the apps \(limits.apps.joined(separator: ", "))"
+        let scope = apps.isEmpty ? "in the cluster" : "for the apps \(apps.joined(separator: ", "))"
         if token {
-            guard !response.bearerToken.isEmpty else {
-                throw Failure("this node is too old to issue tokens; run: sctl cluster upgrade")
-            }
             console.print(response.bearerToken)
             return console.note("Anyone with this token has the role \(role.rawValue) \(scope). Keep it secret.")
         }
         console.writeOut(LoginFile.text(response))
         console.note(
-            "Anyone with this file has the role \(role.rawValue) \(scope). Keep it secret. To use it: sctl login FILE"
+            "Anyone with this file has the role \(role.rawValue) \(scope). Keep it secret. To use it: \(Remedy("login", "FILE"))"
         )
     }
 }
@@ -87,7 +93,7 @@ struct ClusterAccessList: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "List the join and login tokens that can still be used instead.")
+    @Flag(help: "List the join tokens that can still be used instead.")
     var tokens = false
 
     func run() async throws {
@@ -103,8 +109,7 @@ struct ClusterAccessList: Verb {
                     credential.role,
                     end,
                     credential.createdBy,
-                    credential.apps.isEmpty
-                        ? "all" : (credential.apps + credential.shared.entries).joined(separator: ",")
+                    credential.apps.isEmpty ? "all" : credential.apps.joined(separator: ",")
                 )
             }
             return table.text
@@ -114,16 +119,10 @@ struct ClusterAccessList: Verb {
     private func listTokens() async throws {
         let tokens = try await withClient { try await $0.access.status() }.tokens
         render(tokens) {
-            var table = Table("TOKEN", "USES LEFT", "EXPIRES", "CREATED BY", "FOR")
+            var table = Table("TOKEN", "USES LEFT", "EXPIRES", "CREATED BY")
             let now = Int64(time(nil))
             for token in tokens {
-                table.add(
-                    token.id,
-                    "\(token.uses)",
-                    expiry(token.expiry.seconds, now: now),
-                    token.createdBy,
-                    token.hasLogin ? "\(token.login.role) \(token.login.name)" : "nodes"
-                )
+                table.add(token.id, "\(token.uses)", expiry(token.expiry.seconds, now: now), token.createdBy)
             }
             return table.text
         }
@@ -133,11 +132,11 @@ struct ClusterAccessList: Verb {
 struct ClusterAccessRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
-        abstract: "Revoke a user's access, or a join or login token.",
+        abstract: "Revoke a user's access, or a join token.",
         usage: "sctl [global options] cluster access revoke <name>",
         discussion: """
-            Revokes the user's login files, API tokens and dashboard sessions. If you revoke a join or login \
-            token, the nodes and users that have already used it keep their access.
+            Revokes the user's login files, API tokens and dashboard sessions. If you revoke a join token, the \
+            nodes that have already used it keep their access.
 
             EXAMPLES:
               sctl cluster access revoke alice

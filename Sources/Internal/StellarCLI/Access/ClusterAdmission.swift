@@ -62,7 +62,6 @@ struct ClusterAdmission: Verb {
     }
 
     static func text(_ status: AccessStatusResponse, now: Int64) -> String {
-        guard !status.cluster.isEmpty else { return "this cluster is insecure: anyone can connect to it\n" }
         var text = "admission window: closed\n"
         if status.hasWindowEnd {
             let left = Duration.seconds(max(0, status.windowEnd.seconds - now))

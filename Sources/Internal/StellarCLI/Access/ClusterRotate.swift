@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 
 struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -15,7 +16,7 @@ struct ClusterRotate: Verb {
     )
 
     static let summary = "the cluster has a new CA, gossip key, proxy CA and database keys"
-    static let backupAdvice = "if you use backups, they are paused until you run: sctl backups setup URL"
+    static let backupAdvice = "if you use backups, they are paused until you run: \(Remedy("backups", "setup", "URL"))"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

@@ -7,7 +7,7 @@ import SwiftProtobuf
 struct ClusterTokenGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Create tokens for joining the cluster or logging in.",
+        abstract: "Create tokens for joining the cluster.",
         discussion: "To join with a token, run this on the new node: stellar server --peer ADDRESS --join TOKEN",
         subcommands: [ClusterTokenCreate.self]
     )
@@ -16,16 +16,14 @@ struct ClusterTokenGroup: AsyncParsableCommand {
 struct ClusterTokenCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Create a join token or a login token.",
+        abstract: "Create a join token.",
         usage: "sctl [global options] cluster token create [options]",
         discussion: """
-            The token is printed only once. Use a join token with 'stellar server --peer ADDRESS --join TOKEN'. With \
-            --role and --name, the token is for 'sctl login --addr ADDRESS TOKEN' instead. To list tokens, use \
-            'sctl cluster access list --tokens'.
+            The token is printed only once. Use it with 'stellar server --peer ADDRESS --join TOKEN'. To list \
+            tokens, use 'sctl cluster access list --tokens'.
 
             EXAMPLES:
               sctl cluster token create --uses 5 --ttl 1h
-              sctl cluster token create --role admin --name alice
             """
     )
 
@@ -34,26 +32,16 @@ struct ClusterTokenCreate: Verb {
     var uses = 1
     @Option(help: ArgumentHelp("How long the token is valid, such as 1h or 7d. (default: 24h)", valueName: "duration"))
     var ttl: String?
-    @Option(help: "Create a login token with this role instead of a join token. Requires --name.")
-    var role: ClusterAccessGrant.Role?
-    @Option(help: "The user's name, for a login token.") var name: String?
-    @OptionGroup var limits: LoginLimits
 
     func validate() throws {
-        guard (role == nil) == (name == nil), role != nil || limits.apps.isEmpty else {
-            throw ValidationError("a login token needs both --role and --name")
-        }
         guard (1...1000).contains(uses) else { throw ValidationError("--uses must be between 1 and 1000") }
         _ = try lifetime(ttl)
     }
 
     func run() async throws {
         let lifetime = try lifetime(ttl)
-        let login = role.map { limits.request(name: name ?? "", role: $0) }
-        if login == nil { try await notePorts(ofJoining: "the new node") }
-        let response = try await withClient {
-            try await $0.access.createToken(lifetime: lifetime, uses: uses, login: login)
-        }
+        try await notePorts(ofJoining: "the new node")
+        let response = try await withClient { try await $0.access.createToken(lifetime: lifetime, uses: uses) }
         render(response) { response.text + "\n" }
         guard !response.joinFlags.isEmpty else { return }
         // Standard error often ends up in logs, so it does not repeat the token.

@@ -70,7 +70,7 @@ struct ContextAdd: ParsableCommand {
     )
 
     @Argument(help: "A name for the context.") var name: String
-    @Argument(help: "The daemon's address: HOST[:PORT], unix:///PATH or ssh://[USER@]HOST[:PORT].") var address: String
+    @Argument(help: "The daemon's address: ssh://[USER@]HOST[:PORT] or unix:///PATH.") var address: String
 
     func run() throws {
         try SavedContext.save(name, address: address)

@@ -8,19 +8,18 @@ import SwiftProtobuf
 struct Login: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "login",
-        abstract: "Log in to a cluster with a login file or token.",
-        usage: "sctl login [--name <name>] [--addr <node>] <file>\nsctl login [--name <name>] --addr <node> <token>",
+        abstract: "Log in to a cluster with a login file.",
+        usage: "sctl login [--name <name>] [--addr <node>] <file>",
         discussion: """
-            Get a login file from 'sctl cluster access grant', or a token from 'sctl cluster token create --role'. \
-            sctl saves the login in your home directory and makes it the current context. Later commands connect to \
-            any node that responds, and learn the addresses of new nodes. With a file, --addr or STELLAR_ADDR replaces \
-            the addresses in it, for example after the cluster was restored on a new server. A failed login does not \
-            change the saved contexts.
+            Get a login file from 'sctl cluster access grant'. sctl saves the login in your home directory and makes \
+            it the current context. Later commands connect to any node that responds, and learn the addresses of new \
+            nodes. --addr or STELLAR_ADDR replaces the addresses in the file, for example after the cluster was \
+            restored on a new server. A failed login does not change the saved contexts.
 
             EXAMPLES:
               sctl login alice.login
               sctl login --name staging staging.login
-              sctl login --addr 203.0.113.7 TOKEN
+              sctl login --addr 203.0.113.7 alice.login
             """
     )
 
@@ -31,14 +30,14 @@ struct Login: Verb {
     )
     var name = SavedContext.defaultName
 
-    @Argument(help: "The login file, - for stdin, or a login token.", completion: .file())
+    @Argument(help: "The login file, or - for stdin.", completion: .file())
     var file: String
 
     func run() async throws {
-        let bytes = try file.hasPrefix(JoinToken.mark) ? await redeem(JoinToken(file)) : readdressed(read())
+        let bytes = try readdressed(read())
         guard let login = LoginFile(String(decoding: bytes, as: UTF8.self)) else {
             throw Failure(
-                "\(file) is not a login file; create one on a node with: sctl cluster access grant NAME --role ROLE"
+                "\(file) is not a login file; create one on a node with: \(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE"))"
             )
         }
         // Saving may replace the only copy of another login's key, so test the new login first.
@@ -58,7 +57,11 @@ struct Login: Verb {
             // A CI secret can outlive all the servers in it. The deploy may still find the cluster.
             if SavedContext.all().isEmpty { try SavedContext.save(name, bytes) }
             console.note("Warning: \(error)".singleLine)
-            report(name, "saved", "saved the login without testing it; sctl deploy also tries the project's domains")
+            report(
+                name,
+                "saved",
+                "saved the login without testing it; \(Remedy("deploy")) also tries the project's domains"
+            )
         } catch {
             throw Failure(error, endpoint: endpoint)
         }
@@ -88,25 +91,6 @@ struct Login: Verb {
         } catch {
             throw Failure("cannot read \(file): \(error)")
         }
-    }
-
-    /// Exchanges a token for a login file. The token is sent only after the node's CA has been checked against it.
-    private func redeem(_ token: JoinToken) async throws -> [UInt8] {
-        guard let node = try givenAddress.map({ try StellarEndpoint($0) }), case .tcp = node.address else {
-            throw Failure("a token needs the address of a node: sctl login --addr HOST TOKEN")
-        }
-        let announced = try await withClient(node.with(.init(skipVerification: true))) {
-            try await $0.access.authority()
-        }
-        let authority = CertificateAuthority(announced: announced)
-        guard token.isFor(authority) else { throw Failure("this token is for a different cluster than \(node)") }
-        let path = try SavedContext.temporaryFile(Array(authority.certificate.utf8), for: name)
-        defer { unlink(path) }
-        let verified = node.with(.init(trustRoots: .file(path), serverURI: AccessIdentity.scheme))
-        var login = try await withClient(verified) { try await $0.access.login(token: token.text) }
-        // Put the address that we used first. The node may not know it.
-        login.addresses = ["\(node.address)"] + login.addresses.filter { $0 != "\(node.address)" }
-        return Array(LoginFile.text(login).utf8)
     }
 }
 

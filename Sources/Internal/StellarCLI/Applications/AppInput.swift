@@ -100,6 +100,7 @@ extension Failure {
         self.init(error, endpoint: nil)
         let holders = ClusterListener.allCases.map(\.rawValue).filter(messages.joined().contains)
         let advice = projects.map(\.document).flatMap { document in
+            // why: it starts with a listener's name
             document.overrideAdvice(for: document.requirements.filter { holders.contains(where: $0.message.hasPrefix) })
         }
         guard !advice.isEmpty else { return nil }

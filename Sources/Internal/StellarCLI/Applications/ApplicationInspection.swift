@@ -17,10 +17,10 @@ struct ApplicationInspection {
 
     var text: String {
         var lines = ["Name: \(app.name)"]
-        if !app.rollbackReason.isEmpty { lines.append("Rolled back: \(app.rollbackReason)") }
-        if app.hasRollout {
-            lines.append("Rollout: \(app.rollout.state)\(app.rollout.reason.isEmpty ? "" : " (\(app.rollout.reason))")")
+        if app.hasFailure {
+            lines.append("\(app.failure.outcome == .stopped ? "Deploy stopped" : "Rolled back"): \(app.failure.reason)")
         }
+        if app.updating { lines.append("Rollout: \(app.waitingForNode ? "waiting for a node" : "in progress")") }
         lines += ["", "Services:"]
         for block in services {
             lines += block.lines
@@ -142,7 +142,7 @@ private struct ServiceBlock {
         ]
     }
 
-    /// The node, address and status of each replica. Empty for the original Go daemon, which reports no status.
+    /// The node, address and status of each replica.
     private var replicaLines: [String] {
         guard replicas.contains(where: \.hasStatus) else { return [] }
         var lines = ["  Replicas:"]

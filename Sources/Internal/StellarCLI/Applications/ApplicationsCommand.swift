@@ -42,7 +42,7 @@ extension Verb {
             show(ApplicationResult(result, error: nil))
         } catch let error as DeployError {
             show(ApplicationResult(error.result, error: error))
-            let cause = RPCError(RPCCode(rawValue: error.cause.code.rawValue), error.cause.message)
+            let cause = RPCError(cause: error.cause)
             if error.outcome == .waitingForNode { throw Failure(cause, status: .waitingForNode) }
             guard reporter.model.hasFailed || !error.failures.isEmpty else { throw cause }
             throw await replicaFailure(cause, after: reporter.model, creating: app)
@@ -53,7 +53,7 @@ extension Verb {
             let name = app ?? reporter.model.rows.first.map { String($0.name.prefix { $0 != "." }) }
             // A failure without a code means that the connection was lost.
             if failure.code == nil, let name {
-                failure.notes.append("The cluster may still finish the command. To check: sctl why \(name)")
+                failure.notes.append("The cluster may still finish the command. To check: \(Remedy("why", name))")
             }
             throw failure
         }
@@ -67,15 +67,17 @@ extension Verb {
         after progress: ProgressModel,
         creating app: String?
     ) async -> Failure {
-        var error = error
-        if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
         var failure = Failure(error, status: .notRunning)
-        if let command = progress.logCommand { failure.notes.append("Full log: \(command)") }
+        if let command = progress.logCommand {
+            // The lines after a problem's first are the replica's output, which the progress has already shown.
+            if !globals.quiet { failure.messages = error.cause.problems.map { String($0.prefix { $0 != "\n" }) } }
+            failure.notes.append("Full log: \(command)")
+        }
         guard let app else { return failure }
         let isMissing = try? await withCluster { try await $0.existingApp(app) == nil }
         guard isMissing == true else { return failure }
         let hasVolumes = try? await withCluster { try await !$0.volumes(of: app).isEmpty }
-        let kept = hasVolumes == false ? "" : " Its volumes are kept: sctl volumes list"
+        let kept = hasVolumes == false ? "" : " Its volumes are kept: \(Remedy("volumes", "list", app))"
         failure.notes.append("The app was not created.\(kept)")
         failure.status = SctlExit(error.code)
         return failure
@@ -118,7 +120,7 @@ enum PlanTable {
         if downtime.isEmpty,
             !changes.isEmpty || plan.steps.contains(where: { [.replace, .remove].contains($0.action) })
         {
-            downtime = "No downtime: every running service keeps at least one replica.\n"
+            downtime = "No downtime is expected.\n"
         }
         let ports = plan.risks.filter { [.publicPort, .closedPort].contains($0.kind) }.map {
             $0.message.singleLine + "\n"
@@ -132,13 +134,5 @@ enum PlanTable {
             table.add(step.name, step.node ?? "-", step.action.rawValue, step.note ?? "")
         }
         return table.text
-    }
-}
-
-extension Console {
-    /// Prints a progress update's message, if any, to stderr. Such messages describe deferred or failed work.
-    func noteWaiting(_ progress: ApplicationCreateProgress) {
-        guard !progress.message.isEmpty else { return }
-        note((progress.slot.isEmpty ? progress.message : "\(progress.slot): \(progress.message)").singleLine)
     }
 }

@@ -11,7 +11,8 @@ struct ApplicationsDelete: AppVerb {
         usage: "sctl [global options] applications delete [<name> ...] [--dry-run] [--progress <mode>]",
         discussion: """
             Each container gets its image's stop signal (SIGTERM by default), and SIGKILL after the grace period. \
-            Volumes and secrets are kept. Replicas on an unreachable node are removed when the node comes back.
+            Volumes and secrets are kept. Replicas on an unreachable node are removed when the node comes back. \
+            A removed service stays removed until a deploy that has it succeeds.
 
             EXAMPLES:
               sctl rm shop        # Remove the whole app
@@ -23,7 +24,6 @@ struct ApplicationsDelete: AppVerb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
-    @OptionGroup var waiting: WaitOption
 
     @Argument(
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
@@ -43,10 +43,10 @@ struct ApplicationsDelete: AppVerb {
         }
         // Ask even with -p, because Compose's rm leaves running containers alone.
         if !targets.allSatisfy(names.contains) { try resolver.confirm("Remove", targets, yes: yes) }
-        for name in targets {
+        // An app that cannot be read must still be removable.
+        for name in (try? await inStartOrder(targets).reversed()) ?? targets {
             try await follow(progress.progress) { try await client.delete(name, progress: $0) }
             report(name, "deleted")
         }
-        try await wait(waiting)
     }
 }

@@ -6,12 +6,11 @@ import StellarCore
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "applications",
-        abstract: "Manage apps, including inspect, rollout and rebalance.",
+        abstract: "Manage apps, including inspect and rebalance.",
         subcommands: [
             ApplicationsList.self, ApplicationsCreate.self, ApplicationsDelete.self, ApplicationsInspect.self,
             ApplicationsRestart.self, ApplicationsStop.self, ApplicationsStart.self, ApplicationsScale.self,
-            ApplicationsRolloutGroup.self, ApplicationsHistory.self,
-            ApplicationsRollback.self, ApplicationsRebalance.self,
+            ApplicationsHistory.self, ApplicationsRollback.self, ApplicationsRebalance.self,
         ],
         aliases: ["apps", "app"]
     )

@@ -67,15 +67,16 @@ struct ApplicationsRollback: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rollback",
         abstract: "Roll back an app to an earlier version.",
-        usage: "sctl [global options] applications rollback [<name>] [<version>] [--progress <mode>]",
+        usage: "sctl [global options] applications rollback [<name>] [<version>] [options]",
         discussion: """
             A rollback is a rolling update, like a deploy. Replicas get the exact images of that version, even if the \
             tags have changed since. The number of replicas stays the same.
 
-            During a rolling update, a rollback without a version cancels the update and restores the previous settings.
+            Without a version, the app returns to the latest earlier version that worked, and a second rollback goes \
+            further back. During a deploy, a rollback without a version cancels the deploy.
 
-            Data stays as it is, unless you add --with-data. That restores the backup made for the last deploy (see \
-            'sctl deploy --backup'), and discards the writes since then.
+            Data stays as it is, so sctl asks first if a newer version may have migrated it. --with-data restores the \
+            backup made for the last deploy (see 'sctl deploy --backup'), and discards the writes since then.
 
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version
@@ -86,7 +87,7 @@ struct ApplicationsRollback: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
-    @OptionGroup var waiting: WaitOption
+    @OptionGroup var dry: DryRunOption
     @OptionGroup var volumes: EmptyVolumesOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
@@ -94,8 +95,8 @@ struct ApplicationsRollback: AppVerb {
 
     @Argument(
         help: ArgumentHelp(
-            "A version number, or at least four digits of an ID, from 'sctl history'. (default: the last fully "
-                + "deployed version before the current one)",
+            "A version number, or at least four digits of an ID, from 'sctl history'. (default: the latest "
+                + "earlier version that worked)",
             valueName: "version"
         )
     )
@@ -103,16 +104,13 @@ struct ApplicationsRollback: AppVerb {
 
     @Flag(help: "Also return the data and secrets to their state before the last deploy. Needs the admin role.")
     var withData = false
-    @Flag(name: .shortAndLong, help: "With --with-data, do not ask.") var yes = false
-    @Flag(help: "With --with-data, only show the plan.") var dryRun = false
+    @Flag(name: .shortAndLong, help: "Do not ask before running on data that may be migrated, or before --with-data.")
+    var yes = false
 
     func validate() throws {
-        guard withData || !dryRun else {
-            throw ValidationError("--dry-run needs --with-data; to compare versions, see: sctl history")
-        }
         guard !withData || version == nil else {
             throw ValidationError(
-                "--with-data undoes only the last deploy; to go further back, use sctl backups restore --at"
+                "--with-data undoes only the last deploy; to go further back, use \(Remedy("backups", "restore", "--at"))"
             )
         }
     }
@@ -127,15 +125,51 @@ struct ApplicationsRollback: AppVerb {
         let version = isVersion ? self.name : self.version
         let name = try await wholeApp(named: isVersion ? nil : self.name, with: resolver)
         guard !withData else {
-            var request = BackupRestoreRequest()
-            (request.name, request.beforeDeploy) = (name, true)
-            try await restore(request, isConfirmed: yes, isDryRun: dryRun)
-            if !dryRun { try await wait(waiting) }
-            return
+            return try await restore(Self.restoreRequest(for: name), isConfirmed: yes, isDryRun: dry.dryRun)
         }
+        let allowsEmptyVolumes = volumes.allowEmptyVolumes
+        let plan = try await client.plan(rollingBack: name, to: version, allowingEmptyVolumes: allowsEmptyVolumes)
+        if let risk = plan.migrationRisk { console.warn(risk) }
+        guard !dry.dryRun else { return show(plan) }
+        let asks = plan.migrationRisk != nil && !yes
+        if asks { try await confirmMigratedData(of: name, mayRestore: version == nil) }
         try await follow(progress.progress, verb: "Rolled back", printsResult: true) {
-            try await client.rollBack(name, to: version, allowingEmptyVolumes: volumes.allowEmptyVolumes, progress: $0)
+            try await client.rollBack(
+                name,
+                to: version,
+                allowingEmptyVolumes: allowsEmptyVolumes,
+                allowingMigratedData: yes || asks,
+                progress: $0
+            )
         }
-        try await wait(waiting)
+    }
+
+    private static func restoreRequest(for app: String) -> BackupRestoreRequest {
+        var request = BackupRestoreRequest()
+        request.name = app
+        request.beforeDeploy = true
+        return request
+    }
+
+    /// Asks whether the old version may run on migrated data, and suggests `--with-data` if the cluster can plan that.
+    private func confirmMigratedData(of app: String, mayRestore: Bool) async throws {
+        if mayRestore, await canRestore(app) {
+            console.warn(
+                "to restore the data from before the last deploy too: \(Remedy("rollback", app, "--with-data"))"
+            )
+        }
+        guard console.isInteractive else {
+            throw Failure("nothing was rolled back; if the old version can read the data, add --yes", status: .conflict)
+        }
+        guard console.confirm("The old version may not be able to read the data. Roll back anyway?") else {
+            throw Failure("nothing was rolled back", status: .conflict)
+        }
+    }
+
+    private func canRestore(_ app: String) async -> Bool {
+        let planned: Void? = try? await withClient {
+            try await $0.backups.planRestore(Self.restoreRequest(for: app)) { _ in }
+        }
+        return planned != nil
     }
 }

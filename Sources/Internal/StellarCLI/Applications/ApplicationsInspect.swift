@@ -55,13 +55,13 @@ struct ApplicationsInspect: AppVerb {
         } else {
             let isServed = app.services.contains { $0.endpoints.contains { $0.protocol == .http } }
             let proxy = isServed ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
-            console.writeOut(ApplicationInspection(app, proxy: proxy).text)
+            console.show(ApplicationInspection(app, proxy: proxy).text)
         }
     }
 
     private static func file(_ app: ApplicationApp) throws -> String {
         guard let definition = app.definitionInFileForm else {
-            throw Failure("the daemon does not report the definition of \(app.name); it may be an older version")
+            throw Failure("sctl cannot read the definition of \(app.name); use the daemon's version of sctl")
         }
         return definition.text(indented: true)
     }

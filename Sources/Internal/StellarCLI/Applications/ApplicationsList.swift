@@ -14,6 +14,7 @@ struct ApplicationsList: AppVerb {
             STATUS is 'running' if all replicas are ready, and 'stopped' if all services are scaled to 0. An app \
             that has only jobs is 'completed', 'scheduled' or 'idle'. LAST SEEN is when all of the app's nodes were \
             last known to be alive. READY counts the replicas that run and pass their health checks, without jobs. \
+            The share of errors is that of the requests in the last five minutes that got a status of 500 or above. \
             To list replicas, use 'sctl ps'.
             """
     )
@@ -27,7 +28,9 @@ struct ApplicationsList: AppVerb {
         render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
         for app in apps where !app.imageUpdates.isEmpty {
             let services = app.imageUpdates.joined(separator: ",")
-            console.note("\(app.name) has image updates. To deploy them: sctl deploy --pull \(services)".singleLine)
+            console.note(
+                "\(app.name) has image updates. To deploy them: \(Remedy("deploy", "--pull", services))".singleLine
+            )
         }
         console.noteVolumeProblems(of: apps.flatMap(\.services))
     }
@@ -58,10 +61,9 @@ struct ApplicationsList: AppVerb {
     }
 
     private static func ready(_ app: ApplicationApp) -> String {
-        let spec = app.definition.decodedSpec
-        let replicas = app.services.filter { replica in
-            let service = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec
-            return replica.hasStatus && replica.status.replicaState != .stopped && service?.job == nil
+        let jobs = app.jobReplicas
+        let replicas = app.services.filter {
+            $0.hasStatus && $0.status.replicaState != .stopped && !jobs.contains($0.name)
         }.map(\.status)
         let ready = replicas.allSatisfy(\.isUnknown) ? "?" : "\(replicas.count(where: \.isReady))"
         return replicas.isEmpty ? "-" : "\(ready)/\(replicas.count)"

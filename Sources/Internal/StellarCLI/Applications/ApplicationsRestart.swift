@@ -22,7 +22,6 @@ struct ApplicationsRestart: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
-    @OptionGroup var waiting: WaitOption
 
     @Argument(
         help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
@@ -38,7 +37,6 @@ struct ApplicationsRestart: AppVerb {
         for name in try await inStartOrder(targets) {
             try await follow(progress.progress) { try await client.restart(name, progress: $0) }
         }
-        try await wait(waiting)
         try await reportApps(targets)
     }
 }

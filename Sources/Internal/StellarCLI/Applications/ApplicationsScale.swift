@@ -10,7 +10,8 @@ struct ApplicationsScale: AppVerb {
         usage: "sctl [global options] applications scale <service>=<replicas> ... [--dry-run] [--progress <mode>]",
         discussion: """
             New replicas go to the nodes with the fewest, and the command waits until they are ready. Scaling down \
-            removes the highest-numbered replicas. Later deploys keep the new number unless they change 'replicas'.
+            removes the highest-numbered replicas. Later deploys keep the new number, unless they change 'replicas' \
+            or have --scale.
 
             EXAMPLES:
               sctl scale shop.web 3  # Run three replicas
@@ -22,7 +23,6 @@ struct ApplicationsScale: AppVerb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
-    @OptionGroup var waiting: WaitOption
 
     /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
     @Flag(help: .hidden) var noDeps = false
@@ -55,7 +55,7 @@ struct ApplicationsScale: AppVerb {
         var counts: [String: Int] = [:]
         for (name, replicas) in try wanted() { counts[try await resolver.target(name, for: .change)] = replicas }
         let targets = try await inStartOrder(counts.keys.sorted())
-        for name in targets {
+        for name in targets.filter({ counts[$0] != 0 }) + targets.filter({ counts[$0] == 0 }).reversed() {
             guard let replicas = counts[name] else { continue }
             if dry.dryRun {
                 show(try await client.plan(scaling: name, to: replicas))
@@ -64,7 +64,6 @@ struct ApplicationsScale: AppVerb {
             }
         }
         guard !dry.dryRun else { return }
-        try await wait(waiting)
         try await reportApps(targets)
     }
 }

@@ -56,11 +56,11 @@ struct ApplicationsStop: AppVerb {
         let app = try await client.existingApp(selection.app)
         let spec = app?.definition.decodedSpec
         guard app == nil || spec != nil else {
-            throw Failure("cannot read the settings of \(name); use: sctl stop \(name)")
+            throw Failure("cannot read the settings of \(name); use: \(Remedy("stop", name))")
         }
         let services = (spec?.services ?? []).filter { selection.service ?? $0.name == $0.name }
         guard !services.isEmpty else {
-            if mustExist { throw Failure("\(name) not found (see: sctl ps)", status: .notFound) }
+            if mustExist { throw Failure("\(name) not found (see: \(Remedy("ps")))", status: .notFound) }
             return console.note("\(name) is not deployed")
         }
         if services.contains(where: { !$0.isGlobal && $0.replicas > 0 }) {
@@ -73,7 +73,7 @@ struct ApplicationsStop: AppVerb {
         }
         report(name, "stopped")
         // A plain `sctl up` would address the directory's default project, which may be production.
-        let start = services.contains(where: \.isGlobal) ? "deploy it again" : "sctl start \(name)"
+        let start = services.contains(where: \.isGlobal) ? "deploy it again" : "\(Remedy("start", name))"
         console.note("\(name) is down, and its data is kept. To start it: \(start)")
     }
 }

@@ -12,8 +12,9 @@ struct Deploy: Verb {
         usage: "sctl [global options] deploy [--file <path> ...] [options] [<service> ...]",
         discussion: """
             Checks the file, builds any images, and deploys the app. Changes to a running app are applied as a \
-            rolling update. If the new version does not become ready, Stellar rolls back, unless a new image may have \
-            migrated the app's data. Ctrl-C does not cancel the deploy.
+            rolling update. If the new version does not become ready, Stellar rolls back, or stops the deploy if a \
+            rollback would put data or a working service at risk. Ctrl-C does not cancel the deploy, but \
+            'sctl rollback' does.
 
             If a replica does not become ready, sctl prints the reason and its last 20 log lines, and exits with \
             \(SctlExit.notRunning.rawValue). The same happens if one of the app's URLs stops working. If a changed \
@@ -42,7 +43,6 @@ struct Deploy: Verb {
     @OptionGroup var up: UpOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
-    @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
 
     @Flag(help: "Do not build images. Use the last pushed image, or pull it from the registry.")
@@ -181,7 +181,6 @@ struct Deploy: Verb {
                 [deployment] in
                 try await deployment.run(progress: $0)
             }
-            try await wait(waiting)
             if likeOriginal { try await reportApp(deployment.name) }
         }
         let tags = TemporaryTags()

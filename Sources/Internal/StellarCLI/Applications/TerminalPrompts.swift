@@ -50,7 +50,7 @@ extension [DeployQuestion] {
                 lines += TerminalPrompts.untrackedChoices.map { "  \($0.flag(for: mount.singleLine))\($1)" }
             case .conflicts(let mount, _):
                 lines += [
-                    "To look at the cluster's version, use sctl cp. Then add one of these:",
+                    "To look at the cluster's version, use \(Remedy("cp")). Then add one of these:",
                     "  --on-conflict keep       keeps the cluster's version of these files",
                     "  --on-conflict overwrite  makes these files match the local ones",
                     "  --on-conflict skip       ignores all local changes to \(mount.singleLine)",

@@ -25,7 +25,7 @@ struct UpOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Use this number of replicas instead of the file's. Can be repeated.",
+            "Use this number of replicas instead of the file's, or one set with 'sctl scale'. Can be repeated.",
             valueName: "service=number"
         ),
         transform: { text in
@@ -40,7 +40,7 @@ struct UpOptions: ParsableArguments {
 
     @Flag(
         name: [.long, .customShort("d")],
-        help: "With 'sctl up', do not follow the logs. --wait without a value is the same."
+        help: "With 'sctl up', exit when the app is ready, instead of following its logs. So does --wait."
     )
     var detach = false
 

@@ -42,7 +42,7 @@ struct BackupsSetup: Verb {
         var request = try preferences.request()
         let hasOptions = request != BackupSetupRequest()
         guard url != nil || hasOptions else {
-            throw Failure("specify a location, or an option to change (see: sctl backups setup --help)")
+            throw Failure("specify a location, or an option to change (see: \(Remedy("backups", "setup", "--help")))")
         }
         guard !isOff || !hasOptions else { throw Failure("'off' takes no options") }
         if let url {
@@ -76,11 +76,6 @@ struct BackupsSetup: Verb {
             To rebuild the cluster: sctl cluster init USER@HOST --restore \(storage.url.singleLine)\(flags)
 
             """
-        }
-        if hasOptions, !response.hasOptions {
-            throw Failure(
-                "the location is set, but the node ignored the other options; run 'sctl cluster upgrade' and try again"
-            )
         }
     }
 }

@@ -34,12 +34,12 @@ struct BackupsList: Verb {
         let response = try await withClient(limit: nil) { try await $0.backups.list() }
         let backups = response.backups.compactMap(selection)
         if let name, backups.isEmpty {
-            throw Failure("no backup lists \(name.singleLine) (see: sctl backups list)", status: .notFound)
+            throw Failure("no backup lists \(name.singleLine) (see: \(Remedy("backups", "list")))", status: .notFound)
         }
         console.note("Location: \(response.url)".singleLine)
         if name == nil { console.note(response.options.summary) }
         render(backups) {
-            guard !backups.isEmpty else { return "No backups yet. Make one with: sctl backups run\n" }
+            guard !backups.isEmpty else { return "No backups yet. Make one with: \(Remedy("backups", "run"))\n" }
             return [overview(of: backups), contents(of: backups), gaps(in: backups)].filter { !$0.isEmpty }.joined(
                 separator: "\n"
             )

@@ -24,11 +24,13 @@ extension Verb {
         confirmed.discardCurrent = request.discardCurrent && !plan.irreversible.isEmpty
         Interruption.explainDuringRestore()
         _ = try await followBackup { backups, show in
-            do { try await backups.applyRestore(confirmed, show) } catch let error as RPCError
+            do { try await backups.restore(confirmed, show) } catch let error as RPCError
                 where error.code == .unavailable
             {
                 let app = request.name.prefix { $0 != "." }
-                console.note("To see whether the restore has left services stopped, and what to do: sctl why \(app)")
+                console.note(
+                    "To see whether the restore has left services stopped, and what to do: \(Remedy("why", app))"
+                )
                 throw error
             }
         }
@@ -62,11 +64,15 @@ extension BackupRestoreSummary {
         }
         if !irreversible.isEmpty {
             lines.append("This cannot be undone: \(irreversible).")
+        } else if let node = undoNeedsNodes.first {
+            lines.append("This cannot be undone until \(node) is back, which has the current data.")
         } else if request.undo {
-            lines.append("An undo cannot be undone. To keep the current state, first run: sctl backups run \(app)")
+            lines.append(
+                "An undo cannot be undone. To keep the current state, first run: \(Remedy("backups", "run", app))"
+            )
         } else if request.newName.isEmpty {
             lines.append(
-                "To undo it (within 24 hours, before the next restore, and while the disk has room): sctl backups restore \(app) --undo"
+                "To undo it (within 24 hours, before the next restore, and while the disk has room): \(Remedy("backups", "restore", app, "--undo"))"
             )
         }
         return lines.map(\.singleLine).joined(separator: "\n")

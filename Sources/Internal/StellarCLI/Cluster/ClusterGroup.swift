@@ -5,8 +5,8 @@ struct ClusterGroup: AsyncParsableCommand {
         commandName: "cluster",
         abstract: "Create, upgrade and inspect the cluster, and manage access.",
         subcommands: [
-            ClusterInit.self, ClusterUpgrade.self, ClusterNodes.self, ClusterInfo.self,
-            ClusterHealth.self, ClusterContainers.self,
+            ClusterInit.self, ClusterUpgrade.self, ClusterNodes.self,
+            ClusterHealth.self,
             ClusterQuarantineGroup.self, ClusterAdmission.self, ClusterAdmit.self, ClusterTokenGroup.self,
             ClusterAccessGroup.self, ClusterRotate.self,
         ]

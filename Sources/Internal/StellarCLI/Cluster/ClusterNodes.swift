@@ -35,7 +35,7 @@ struct ClusterNodes: Verb {
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
         render(nodes) { Self.table(nodes, now: Int64(time(nil))) }
         if nodes.contains(where: { !$0.health.waiting.isEmpty }) {
-            console.note("To approve a waiting host, run: sctl cluster admit")
+            console.note("To approve a waiting host, run: \(Remedy("cluster", "admit"))")
         }
     }
 

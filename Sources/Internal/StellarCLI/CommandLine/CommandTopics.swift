@@ -16,9 +16,9 @@ enum CommandTopics {
     }
 
     /// Global options that take a value. The value must not be mistaken for a command.
-    private static let valued: Set<String> = ["--addr", "--context", "--cert", "--key", "--ca", "--output"]
+    private static let valued: Set<String> = ["--addr", "--context", "--output"]
     /// The short forms of those options. They can come last in a group of flags, as in `-Da`.
-    private static let valuedLetters: Set<Character> = ["a", "c", "k", "o"]
+    private static let valuedLetters: Set<Character> = ["a", "o"]
 
     static func find(_ arguments: [String], root: any ParsableCommand.Type = Sctl.self) -> Finding {
         var command = root
@@ -76,6 +76,13 @@ enum CommandTopics {
     /// Returns the Levenshtein distance, except that any reordering of the same letters counts as one edit.
     private static func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
         one != other && one.sorted() == other.sorted() ? 1 : Suggestion.distance(one, other)
+    }
+
+    /// The long option before `word`, if it is not a global one. `word` is then more likely its value than a command.
+    static func unknownOption(before word: String, in arguments: [String]) -> String? {
+        guard let option = arguments.prefix(while: { $0 != word }).last, option.hasPrefix("--"), !option.contains("=")
+        else { return nil }
+        return valued.union(["--", "--quiet", "--debug", "--help", "--version"]).contains(option) ? nil : option
     }
 
     static func takesNext(_ option: String) -> Bool {

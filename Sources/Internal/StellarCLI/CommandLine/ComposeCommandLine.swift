@@ -119,8 +119,9 @@ struct ComposeCommandLine {
             return
         }
         switch equivalent {
-        // A flag with a value, such as `--wait=false`, is left for the parser to refuse.
-        case .use where isJoined && !includesValue: result.append(word)
+        case .use where isJoined && !includesValue:
+            let failure = refusal("\(name) takes no value", "", status: .failure)
+            throw runsCommand ? failure.besideCommand : failure
         case .use(let words):
             result += words
             if includesValue, !isJoined { rest.removeFirst() }

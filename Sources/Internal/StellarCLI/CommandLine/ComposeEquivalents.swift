@@ -1,3 +1,5 @@
+import StellarCore
+
 /// The commands and options of Docker Compose that `sctl` spells differently, or lacks. `ComposeHelpTests` compares this table
 /// with Compose's help.
 enum ComposeEquivalents {
@@ -23,17 +25,20 @@ enum ComposeEquivalents {
         case "status": .use(["ps"])
         case "build", "push":
             .advice(
-                "A deploy builds the images and sends them to the cluster: sctl up -d --build\(all)\nTo \(name) without deploying: docker compose \(name)\(all)"
+                "A deploy builds the images and sends them to the cluster: \(Remedy("up", "-d", "--build"))\(all)\nTo \(name) without deploying: docker compose \(name)\(all)"
             )
-        case "pull": .advice("To pull the newest images and deploy them: sctl up -d --pull always\(all)")
-        case "kill": .advice("To stop: sctl stop\(all)\nTo send a signal: sctl exec \(one) kill -HUP 1")
-        case "pause": .advice("Replicas cannot be paused. To stop them: sctl stop\(all)")
-        case "unpause": .advice("Replicas cannot be paused. To start stopped ones: sctl start\(all)")
-        case "attach": .advice("To see the output: sctl logs -f\(all)\nTo open a shell: sctl exec \(one) sh")
+        case "pull":
+            .advice("To pull the newest images and deploy them: \(Remedy("up", "-d", "--pull", "always"))\(all)")
+        case "kill":
+            .advice("To stop: \(Remedy("stop"))\(all)\nTo send a signal: \(Remedy("exec", one, "kill", "-HUP", "1"))")
+        case "pause": .advice("Replicas cannot be paused. To stop them: \(Remedy("stop"))\(all)")
+        case "unpause": .advice("Replicas cannot be paused. To start stopped ones: \(Remedy("start"))\(all)")
+        case "attach":
+            .advice("To see the output: \(Remedy("logs", "-f"))\(all)\nTo open a shell: \(Remedy("exec", one, "sh"))")
         case "wait": .advice(runToCompletion(one))
-        case "watch": .advice("After each change, run: sctl up -d\(all)")
-        case "export": .advice("To copy files out of a replica: sctl cp \(one):PATH .")
-        case "commit": .advice("Make the changes in the Dockerfile, and run: sctl up -d --build \(one)")
+        case "watch": .advice("After each change, run: \(Remedy("up", "-d"))\(all)")
+        case "export": .advice("To copy files out of a replica: \(Remedy("cp", "\(one):PATH")) .")
+        case "commit": .advice("Make the changes in the Dockerfile, and run: \(Remedy("up", "-d", "--build", one))")
         case "bridge", "publish": .advice("It needs no cluster, so run: docker compose \(name)\(all)")
         default: nil
         }
@@ -67,11 +72,11 @@ enum ComposeEquivalents {
     }
 
     private static func runToCompletion(_ service: String) -> String {
-        "To run a service until it exits, and get its exit code: sctl run \(service)"
+        "To run a service until it exits, and get its exit code: \(Remedy("run", service))"
     }
 
     private static func setting(_ key: String) -> Equivalent {
-        .advice("Set \(key) for the service in the compose file, and run: sctl up -d SERVICE")
+        .advice("Set \(key) for the service in the compose file, and run: \(Remedy("up", "-d", "SERVICE"))")
     }
 
     private static let listings = ["ps", "ls", "top", "images", "volumes", "version", "convert"]
@@ -94,7 +99,7 @@ enum ComposeEquivalents {
         Row(
             others + ["start", "stop", "restart"],
             "--dry-run",
-            is: .advice("To list the replicas that it would affect: sctl ps SERVICE")
+            is: .advice("To list the replicas that it would affect: \(Remedy("ps", "SERVICE"))")
         ),
     ]
 
@@ -102,17 +107,22 @@ enum ComposeEquivalents {
         Row(
             others + ["ps", "logs", "start", "stop", "restart", "rm", "scale"],
             option,
-            is: .advice("Put it before the command: sctl \(option) VALUE COMMAND")
+            is: .advice("Put it before the command: \(Remedy(option, "VALUE", "COMMAND"))")
         )
     }
 
     private static let deploys = [
-        Row(["deploy"], "--wait converged", is: .use(["--wait", "converged"])),
         Row(["deploy"], "--wait", is: .use(["--detach"])),
         Row(
             ["deploy"],
             "--wait-timeout",
-            is: .advice("To stop waiting while the deploy continues: timeout SECONDS sctl up -d")
+            is: .advice("To stop waiting while the deploy continues: timeout SECONDS \(Remedy("up", "-d"))")
+        ),
+        Row(["start"], "--wait", is: .ignore),
+        Row(
+            ["start"],
+            "--wait-timeout",
+            is: .advice("To stop waiting while the services start: timeout SECONDS \(Remedy("start"))")
         ),
         Row(["deploy", "run"], "--pull missing", "--pull policy", "--quiet-pull", "--quiet-build", is: .ignore),
         Row(["deploy"], "--pull build", is: .use(["--build"])),
@@ -121,14 +131,20 @@ enum ComposeEquivalents {
         Row(
             ["deploy"],
             "--no-recreate",
-            is: .advice("To start stopped services: sctl start\nTo add a service: sctl up -d --no-deps SERVICE")
+            is: .advice(
+                "To start stopped services: \(Remedy("start"))\nTo add a service: \(Remedy("up", "-d", "--no-deps", "SERVICE"))"
+            )
         ),
         Row(
             ["deploy"],
             "--always-recreate-deps",
-            is: .advice("Name the dependencies too: sctl up -d --force-recreate SERVICE DEPENDENCY")
+            is: .advice("Name the dependencies too: \(Remedy("up", "-d", "--force-recreate", "SERVICE", "DEPENDENCY"))")
         ),
-        Row(["deploy"], "--no-start", is: .advice("To check the deploy without starting anything: sctl up --dry-run")),
+        Row(
+            ["deploy"],
+            "--no-start",
+            is: .advice("To check the deploy without starting anything: \(Remedy("up", "--dry-run"))")
+        ),
         Row(
             ["deploy"],
             "--abort-on-container-exit",
@@ -141,9 +157,9 @@ enum ComposeEquivalents {
             "--attach",
             "--no-attach",
             "--attach-dependencies",
-            is: .advice("To choose the logs: sctl up -d && sctl logs -f SERVICE...")
+            is: .advice("To choose the logs: \(Remedy("up", "-d")) && \(Remedy("logs", "-f", "SERVICE..."))")
         ),
-        Row(["deploy"], "-w", "--watch", is: .advice("After each change, run: sctl up -d")),
+        Row(["deploy"], "-w", "--watch", is: .advice("After each change, run: \(Remedy("up", "-d"))")),
         Row(["deploy"], "--no-cache", is: setting("build.no_cache: true")),
         Row(["deploy"], "--build-arg", is: setting("build.args")),
     ]
@@ -152,21 +168,21 @@ enum ComposeEquivalents {
         Row(["deploy"], "-V", "--renew-anon-volumes", is: deletingVolumes),
         Row(["rm", "stop"], "-v", "--volumes", is: deletingVolumes),
         Row(["stop", "run"], "--remove-orphans", is: .ignore),
-        Row(["stop"], "--rmi", is: .advice("To remove the cluster's unused images: sctl images prune")),
+        Row(["stop"], "--rmi", is: .advice("To remove the cluster's unused images: \(Remedy("images", "prune"))")),
         Row(["rm"], "-s", "--stop", is: .ignore),
         Row(
             ["rm"],
             "-f",
             "--force",
             is: .advice(
-                "Stopped services have no containers to remove. To remove running ones without a question: sctl rm --yes SERVICE"
+                "Stopped services have no containers to remove. To remove running ones without a question: \(Remedy("rm", "--yes", "SERVICE"))"
             )
         ),
         Row(["deploy", "stop", "restart"], "-t", "--timeout", is: setting("stop_grace_period")),
     ]
 
     private static let deletingVolumes = Equivalent.advice(
-        "It would delete the cluster's data. To do that, run sctl rm, find the volume with sctl volumes list, and run: sctl volumes delete APP.VOLUME"
+        "It would delete the cluster's data. To do that, run \(Remedy("rm")), find the volume with \(Remedy("volumes", "list")), and run: \(Remedy("volumes", "delete", "APP.VOLUME"))"
     )
 
     private static let containers = [
@@ -175,20 +191,29 @@ enum ComposeEquivalents {
             "-d",
             "--detach",
             is: .advice(
-                "The command stops when sctl exits. Leave sctl running: sctl exec SERVICE COMMAND < /dev/null &\nOr add the command to x-jobs, deploy, and run: sctl jobs run JOB"
+                "The command stops when sctl exits. Leave sctl running: \(Remedy("exec", "SERVICE", "COMMAND")) < /dev/null &\nOr add the command to x-jobs, deploy, and run: \(Remedy("jobs", "run", "JOB"))"
             )
         ),
-        Row(["run"], "-d", "--detach", is: .advice("Add the command to x-jobs, deploy, and run: sctl jobs run JOB")),
+        Row(
+            ["run"],
+            "-d",
+            "--detach",
+            is: .advice("Add the command to x-jobs, deploy, and run: \(Remedy("jobs", "run", "JOB"))")
+        ),
         Row(["exec"], "--privileged", is: setting("privileged: true")),
         Row(
             ["run"],
             "--build",
-            is: .advice("It runs the deployed image. To build and deploy a new one: sctl up -d --build SERVICE")
+            is: .advice(
+                "It runs the deployed image. To build and deploy a new one: \(Remedy("up", "-d", "--build", "SERVICE"))"
+            )
         ),
         Row(
             ["run"],
             "--pull",
-            is: .advice("It runs the deployed image. To deploy the newest one: sctl up -d --pull always SERVICE")
+            is: .advice(
+                "It runs the deployed image. To deploy the newest one: \(Remedy("up", "-d", "--pull", "always", "SERVICE"))"
+            )
         ),
         Row(["run"], "--cap-add", "--cap-drop", is: setting("cap_add or cap_drop")),
         Row(["run"], "-l", "--label", is: setting("labels")),
@@ -196,33 +221,39 @@ enum ComposeEquivalents {
             ["run"],
             "-v",
             "--volume",
-            is: .advice("The container runs on a node. To give it a local file: sctl run SERVICE COMMAND < FILE")
+            is: .advice(
+                "The container runs on a node. To give it a local file: \(Remedy("run", "SERVICE", "COMMAND")) < FILE"
+            )
         ),
         Row(["run"], "--env-from-file", is: .advice("Pass each variable with -e NAME=VALUE")),
         Row(
             ["run"],
             "--name",
             "--use-aliases",
-            is: .advice("For a container that others reach by name, add a service, and run: sctl up -d SERVICE")
+            is: .advice(
+                "For a container that others reach by name, add a service, and run: \(Remedy("up", "-d", "SERVICE"))"
+            )
         ),
         Row(
             ["run"],
             "-P",
             "--service-ports",
-            is: .advice("To forward a port from this machine: sctl run -p 8080:80 SERVICE")
+            is: .advice("To forward a port from this machine: \(Remedy("run", "-p", "8080:80", "SERVICE"))")
         ),
-        Row(["cp"], "--all", is: .advice("Copy to each replica in turn: sctl cp FILE SERVICE.0:PATH")),
+        Row(["cp"], "--all", is: .advice("Copy to each replica in turn: \(Remedy("cp", "FILE", "SERVICE.0:PATH"))")),
         Row(
             ["cp"],
             "-a",
             "--archive",
-            is: .advice("To keep the owners: tar -c PATH | sctl exec -u 0 SERVICE tar -xC DIRECTORY")
+            is: .advice(
+                "To keep the owners: tar -c PATH | \(Remedy("exec", "-u", "0", "SERVICE", "tar", "-xC", "DIRECTORY"))"
+            )
         ),
         Row(
             ["cp"],
             "-L",
             "--follow-link",
-            is: .advice("Name the link's target, or run: sctl exec SERVICE cat PATH > FILE")
+            is: .advice("Name the link's target, or run: \(Remedy("exec", "SERVICE", "cat", "PATH")) > FILE")
         ),
     ]
 
@@ -232,16 +263,20 @@ enum ComposeEquivalents {
         Row(listings, "--format table", "--format pretty", is: .ignore),
         Row(listings, "--format", is: .advice("Use --format json, and select the fields with jq")),
         Row(["version"], "-f json", is: .use(["--output", "json"])),
-        Row(["version"], "-f", "--short", is: .advice("To print one line: sctl --version")),
+        Row(["version"], "-f", "--short", is: .advice("To print one line: \(Remedy("--version"))")),
         Row(["events"], "--json", is: .use(["--output", "json"])),
         Row(["ps", "ls", "top"], "-a", "--all", "--no-trunc", "--orphans", is: .ignore),
         Row(["ls", "images", "volumes"], "-q", "--quiet", is: .use(["--quiet", "--output", "name"])),
-        Row(["ps"], "--filter", is: .advice("To filter by state: sctl ps --status running")),
-        Row(["ls"], "--filter", is: .advice("To filter by name: sctl ls | grep NAME")),
+        Row(["ps"], "--filter", is: .advice("To filter by state: \(Remedy("ps", "--status", "running"))")),
+        Row(["ls"], "--filter", is: .advice("To filter by name: \(Remedy("ls")) | grep NAME")),
         Row(["ports"], "--index", is: .ignoreWithValue),
-        Row(["ports"], "--protocol", is: .advice("To list the ports with their protocols: sctl ports SERVICE")),
+        Row(
+            ["ports"],
+            "--protocol",
+            is: .advice("To list the ports with their protocols: \(Remedy("ports", "SERVICE"))")
+        ),
         Row(["convert"], "-q", "--quiet", is: .use(["--quiet", "--check"])),
-        Row(["convert"], "-o", "--output", is: .advice("To save the app file: sctl config > FILE")),
+        Row(["convert"], "-o", "--output", is: .advice("To save the app file: \(Remedy("config")) > FILE")),
         Row(
             ["convert"],
             "--environment",

@@ -53,7 +53,7 @@ struct Console: Sendable {
 
     /// Asks a question on stderr, and returns the answer in lower case and without white space.
     func ask(_ question: String) -> String {
-        (writeImportant ?? writeError)("\(question) ")
+        (writeImportant ?? writeError)("\(remedies.render(question)) ")
         return readLine()?.lowercased().filter { !$0.isWhitespace } ?? ""
     }
 
@@ -80,15 +80,21 @@ struct Console: Sendable {
         if let writeBytes { writeBytes(bytes) } else { writeOut(String(decoding: bytes, as: UTF8.self)) }
     }
 
-    /// Writes a line to stdout.
+    /// Writes a line of data to stdout.
     func print(_ line: String) { writeOut(line + "\n") }
 
-    /// Writes a line to stderr.
-    func note(_ line: String) { writeError(line + "\n") }
+    /// Renders the remedies in messages. Data, such as JSON or a container's output, does not go through it.
+    var remedies = RemedyRenderer()
+
+    /// Writes human-readable text to stdout.
+    func show(_ text: String) { writeOut(remedies.render(text)) }
+
+    /// Writes a message to stderr.
+    func note(_ line: String) { writeError(remedies.render(line) + "\n") }
 
     /// Prints a warning to stderr, even with `--quiet`.
     func warn(_ text: String) {
-        (writeImportant ?? writeError)("warning: \(LeadingOptions.current.repeated(in: text).singleLine)\n")
+        (writeImportant ?? writeError)("warning: \(remedies.render(text).singleLine)\n")
     }
 }
 

@@ -24,36 +24,6 @@ struct GlobalOptions: ParsableArguments {
     var context: String?
 
     @Option(
-        name: [.long, .customShort("c")],
-        help: ArgumentHelp(
-            "The client certificate (PEM). Without --key, this option is the same as --ca.",
-            valueName: "file"
-        ),
-        completion: .file()
-    )
-    var cert: String?
-
-    @Option(
-        name: [.long, .customShort("k")],
-        help: ArgumentHelp("The private key (PEM) for --cert.", valueName: "file"),
-        completion: .file()
-    )
-    var key: String?
-
-    @Option(
-        name: .long,
-        help: ArgumentHelp(
-            "Use TLS, and verify the daemon with these CA certificates (PEM) instead of the system's.",
-            valueName: "file"
-        ),
-        completion: .file()
-    )
-    var ca: String?
-
-    @Flag(name: .long, help: "Use TLS without verifying the daemon's certificate. Use this only for debugging.")
-    var skipVerify = false
-
-    @Option(
         name: [.customLong("output"), .customShort("o")],
         help: ArgumentHelp(
             "The output format. 'wide' adds columns to 'sctl ps', and 'name' prints one name per line.",
@@ -71,6 +41,9 @@ struct GlobalOptions: ParsableArguments {
     @Flag(name: [.long, .customShort("D")], help: "Log connection details to stderr.")
     var debug = false
 
+    /// The options that select the cluster, as arguments.
+    var clusterArguments: [String] { addr.map { ["--addr", $0] } ?? context.map { ["--context", $0] } ?? [] }
+
     /// The address of a node to contact instead of the chosen one, with the same credentials.
     var otherNode = ""
     /// DNS names at which a login also looks for its cluster.
@@ -83,29 +56,15 @@ struct GlobalOptions: ParsableArguments {
         let chosen = try chosenEndpoint()
         guard !otherNode.isEmpty else { return try chosen.trying(domains: domains) }
         if chosen.isOfLogin { return chosen.limited(to: try StellarEndpoint(otherNode).address) }
-        return try chosen.tls.map(StellarEndpoint(otherNode).with) ?? .known(otherNode)
+        return try .known(otherNode)
     }
 
     private func chosenEndpoint() throws -> StellarEndpoint {
         guard addr == nil || context == nil else { throw Failure("use either --addr or --context, not both") }
         if addr == nil, let name = context ?? environmentVariable("STELLAR_CONTEXT") { return try .context(name) }
-        let tls = ClientTLS(certificate: cert, key: key, authorities: ca, skipVerification: skipVerify)
-        do throws(ClientTLS.Problem) {
-            _ = try tls.configuration()
-        } catch {
-            switch error {
-            case .keyAlone: throw Failure("--key requires --cert")
-            case .keyMissing: throw Failure("with --ca, --cert is a client certificate and requires --key")
-            }
-        }
-        let given = addr ?? environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket
-        // Use the saved context only if there is no address and no TLS option. TLS options imply the default address.
-        guard given != nil || tls != ClientTLS() else { return try .standard() }
-        guard given != nil || !skipVerify else {
-            throw Failure("--skip-verify trusts whoever answers, so name the daemon with --addr")
-        }
+        guard let given = addr ?? environmentVariable("STELLAR_ADDR") else { return try .standard() }
         do {
-            return try .known(given ?? StellarEndpoint.defaultAddress, tls: tls)
+            return try .known(given)
         } catch {
             throw Failure("--addr: \(error)")
         }

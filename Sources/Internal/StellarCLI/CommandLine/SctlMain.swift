@@ -24,16 +24,18 @@ package enum SctlMain {
     static func run(arguments: [String], console: Console) async -> SctlExit {
         var arguments = arguments
         let leading = LeadingOptions.extract(from: &arguments)
-        return await LeadingOptions.$current.withValue(leading) { [arguments] in
+        var console = console
+        console.remedies = RemedyRenderer(cluster: leading.cluster, project: leading.project)
+        return await LeadingOptions.$current.withValue(leading) { [arguments, console] in
             do throws(Failure) {
                 let translated = try ComposeCommandLine.translate(arguments) {
                     Set(ProjectOutline.load(in: ".", options: leading.projectOptions).services)
                 }
                 return await dispatch(translated, console: console)
             } catch {
-                var failure = error
-                failure.notes = failure.notes.map { leading.repeated(in: $0, hasShortNames: true) }
-                return report(failure, asJSON: asksForJSON(arguments), to: console)
+                var console = console
+                console.remedies.hasShortNames = true
+                return report(error, asJSON: asksForJSON(arguments), to: console)
             }
         }
     }
@@ -50,23 +52,29 @@ package enum SctlMain {
             switch CommandTopics.find(arguments) {
             case .unknown(let word, let group):
                 let parent = (["sctl"] + group).joined(separator: " ")
+                if let option = CommandTopics.unknownOption(before: word, in: arguments) {
+                    let failure = Failure("Unknown option '\(option)' (see: \(parent) --help)")
+                    return report(failure, asJSON: asksForJSON, to: console)
+                }
                 var failure = Failure("unknown command \(quoted(word))", status: .unknownCommand)
                 let similar = CommandTopics.similar(to: word, in: group)
-                failure.notes = [similar.map { "Did you mean: sctl \($0)" } ?? "To list the commands: \(parent) --help"]
+                failure.notes = [
+                    similar.map { "Did you mean: \(Remedy(arguments: $0.split(separator: " ").map(String.init)))" }
+                        ?? "To list the commands: \(parent) --help"
+                ]
                 return report(failure, asJSON: asksForJSON, to: console)
             case .help(let path):
                 console.print(HelpText.arranged(Sctl.helpMessage(for: CommandTopics.command(at: path))))
                 return .ok
             case .parse(let path, let own):
                 var style: OutputStyle? = asksForJSON ? .json : nil
+                var console = console
                 let failure = await NameResolver.explainingUnknownNames {
-                    await run(console: console, path: path, style: &style) {
+                    await run(console: &console, path: path, style: &style) {
                         try parse(arguments, path: path, own: own)
                     }
                 }
-                guard var failure else { return .ok }
-                failure.messages = failure.messages.map { LeadingOptions.current.repeated(in: $0) }
-                failure.notes = failure.notes.map { LeadingOptions.current.repeated(in: $0) }
+                guard let failure else { return .ok }
                 let runsCommand = path == ["exec"] || path == ["run"]
                 return report(
                     runsCommand ? failure.besideCommand : failure,
@@ -89,7 +97,7 @@ package enum SctlMain {
     }
 
     private static func run(
-        console: Console,
+        console: inout Console,
         path: [String],
         style: inout OutputStyle?,
         parse: () throws -> any ParsableCommand
@@ -99,6 +107,7 @@ package enum SctlMain {
             var command = try parse()
             let globals = (command as? any Verb)?.globals
             style = globals?.style
+            if let globals { console.remedies.cluster = globals.clusterArguments }
             // `cluster init` creates the context that it names, and `context list` must work if that context is missing.
             endpoint = command is ClusterInit || command is ContextList ? nil : try globals?.endpoint()
             try await Console.$current.withValue(
@@ -128,6 +137,9 @@ package enum SctlMain {
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {
+        var failure = failure
+        failure.messages = failure.messages.map(console.remedies.render)
+        failure.notes = failure.notes.map(console.remedies.render)
         console.note(asJSON ? JSONNode(failure.json).text(indented: false) : failure.text)
         return failure.status
     }

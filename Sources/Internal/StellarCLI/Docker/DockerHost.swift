@@ -27,7 +27,7 @@ struct DockerHost {
     init(_ address: String) throws {
         guard address != "localhost" || BuildInformation.system == "linux" else {
             throw Failure(
-                "Docker on macOS keeps its volumes in a virtual machine; use docker cp and sctl volumes import instead"
+                "Docker on macOS keeps its volumes in a virtual machine; use docker cp and \(Remedy("volumes", "import")) instead"
             )
         }
         remote =
@@ -38,7 +38,7 @@ struct DockerHost {
         )
         _ = try run(
             "! docker info -f {{.SecurityOptions}} | grep -Eq 'userns|rootless'",
-            or: "Docker remaps the owners of files; use docker cp and sctl volumes import instead"
+            or: "Docker remaps the owners of files; use docker cp and \(Remedy("volumes", "import")) instead"
         )
         _ = try run("rsync --version | grep -Eq 'version v?(3[.][2-9]|[4-9][.])'", or: "install rsync 3.2 or later")
     }

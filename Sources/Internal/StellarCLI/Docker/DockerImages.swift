@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarClient
 import StellarCore
+import SwiftProtobuf
 
 /// Gives the cluster the images that a project runs on Docker, from their registries if possible.
 struct DockerImages {
@@ -48,7 +49,7 @@ struct DockerImages {
     mutating func fetch(from host: DockerHost, by verb: Deploy) async throws {
         func pull(_ image: String) async throws {
             verb.console.note("Pulling \(image)")
-            try await verb.withClient(limit: nil) { try await $0.node.pullImage(image) { _ in } }
+            try await verb.withClient(limit: nil) { try await $0.images.pull(.with { $0.image = image }) { _ in } }
         }
         let stored = try await verb.withCluster { try await $0.imageNames() }
         for service in app.services where kept[service.name] == nil && service.replicas > 0 {

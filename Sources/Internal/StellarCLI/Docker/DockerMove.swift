@@ -74,9 +74,9 @@ final class DockerMove {
                     "\(app.name) is already deployed, and its data in the cluster may be newer than Docker's",
                     status: .conflict,
                     notes: [
-                        "If a move was interrupted, see whether it has completed: sctl why \(app.name)",
+                        "If a move was interrupted, see whether it has completed: \(Remedy("why", app.name))",
                         "If so, run docker compose down on the Docker host, and deploy without --from-docker from now on.",
-                        "To start over with Docker's data: sctl rm \(app.name)",
+                        "To start over with Docker's data: \(Remedy("rm", app.name))",
                     ]
                 )
             }
@@ -109,7 +109,7 @@ final class DockerMove {
             console.warn("the profile of \(service) is not enabled, so it will be stopped but not deployed")
         }
         if let taken = existing.intersection(volumeIDs).sorted().nonEmpty {
-            let advice = taken.map { "  sctl volumes delete \($0)" }
+            let advice = taken.map { "  \(Remedy("volumes", "delete", $0))" }
             throw Failure(
                 "the cluster already has data of \(app.name), which may be newer than Docker's",
                 status: .conflict,
@@ -265,7 +265,8 @@ final class DockerMove {
                     LexicalPath.absolute(volume.source, in: compose.directory)
                 }
             } else if !existing.contains(id) {
-                let advice = "run \"docker compose create\" there first, or to start empty: sctl volumes create \(id)"
+                let advice =
+                    "run \"docker compose create\" there first, or to start empty: \(Remedy("volumes", "create", id))"
                 throw Failure(
                     "no container of \(project) mounts \(volume.source.nonEmpty ?? "volume \(volume.name)") on \(host.name); \(advice)",
                     status: .notFound
@@ -299,7 +300,7 @@ final class DockerMove {
             isStopped = true
             if !running.isEmpty {
                 console.note(
-                    "Stopping \(project) on Docker. To go back, run sctl rm \(app.name), and then on \(host.name): docker start \(running.joined(separator: " "))"
+                    "Stopping \(project) on Docker. To go back, run \(Remedy("rm", app.name)), and then on \(host.name): docker start \(running.joined(separator: " "))"
                         .singleLine
                 )
             }
@@ -354,7 +355,7 @@ final class DockerMove {
             }
         } catch {
             if mayBeDeployed {
-                notes.append("\(app.name) may be running in the cluster. To remove it: sctl rm \(app.name)")
+                notes.append("\(app.name) may be running in the cluster. To remove it: \(Remedy("rm", app.name))")
             }
         }
         guard !running.isEmpty else { return notes }
@@ -376,7 +377,7 @@ final class DockerMove {
         let deadline = ContinuousClock.now + Self.settleLimit
         while try await !isDone() {
             guard ContinuousClock.now < deadline else {
-                throw Failure("timed out waiting for \(subject); see: sctl cluster health")
+                throw Failure("timed out waiting for \(subject); see: \(Remedy("cluster", "health"))")
             }
             try await Task.sleep(for: .milliseconds(100))
         }

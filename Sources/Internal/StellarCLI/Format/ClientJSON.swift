@@ -5,7 +5,10 @@ package import StellarClient
 
 extension DeployPlan: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["empty": isEmpty, "steps": steps, "changes": changes, "risks": risks, "warnings": warnings, "builds": builds]
+        [
+            "empty": isEmpty, "steps": steps, "changes": changes, "risks": risks, "warnings": warnings,
+            "builds": builds, "migration_risk": migrationRisk,
+        ]
     }
 }
 

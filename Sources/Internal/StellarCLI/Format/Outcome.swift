@@ -14,7 +14,8 @@ extension GlobalOptions {
     ///   - value: The result, for JSON and the formats that are derived from it.
     ///   - text: Builds the human-readable form, including its final newline.
     func render(_ value: some JSONValue, text: () -> String) {
-        Console.current.writeOut(output == .table ? text() : JSONNode(value.json).text(indent: 2) + "\n")
+        let console = Console.current
+        if output == .table { console.show(text()) } else { console.print(JSONNode(value.json).text(indent: 2)) }
     }
 }
 

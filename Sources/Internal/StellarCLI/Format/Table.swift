@@ -22,7 +22,8 @@ struct Table {
 
     /// Adds a row, which must have as many cells as the header.
     mutating func add(_ cells: [String]) {
-        rows.append(cells.map(\.singleLine))
+        // Rendering changes the width of a cell.
+        rows.append(cells.map { Console.current.remedies.render($0).singleLine })
     }
 
     /// The formatted table. Every row ends with a newline.

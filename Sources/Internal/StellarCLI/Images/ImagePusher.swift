@@ -93,10 +93,9 @@ struct ImagePusher: Sendable {
             try await build(group, among: builds, with: tool, tag: tag, platform: platform)
             if let previous { uploaded[previous.name] = await sent }
             let versions = try await pushed
-            let archive = try await tool.export(tag, over: versions?.adding(archives))
+            let archive = try await tool.export(tag, over: versions.adding(archives))
             archives.append(archive)
-            // A node of version 0.4.0 cannot take an upload without changing the name.
-            pending = versions == nil ? nil : (archive, group[0].image)
+            pending = (archive, group[0].image)
         }
         var results: [PushResult] = []
         for (index, group) in groups.enumerated() {

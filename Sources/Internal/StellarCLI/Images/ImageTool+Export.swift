@@ -18,10 +18,8 @@ extension ImageTool {
         return node.arrayElements?.first ?? node
     }
 
-    /// - Parameter versions: nil for a node of version 0.4.0. It gets the tool's own manifest, as it did from that version's
-    ///   sctl. Another manifest would restart the replicas of an unchanged image.
-    func export(_ image: String, over versions: PushedVersions?) async throws -> ImageArchive {
-        guard let versions else { return try ImageArchive(files: save(image, without: [])) }
+    /// Exports an image, without the parts that `versions` has.
+    func export(_ image: String, over versions: PushedVersions) async throws -> ImageArchive {
         guard let details = try inspected?.image == image ? inspected?.details : inspect(image),
             let id = (details["Id"] ?? details["FromImageID"])?.scalar
         else {

@@ -33,3 +33,12 @@ struct ImagesList: Verb {
 
     private static func list(_ names: [String]) -> String { names.isEmpty ? "-" : names.joined(separator: ", ") }
 }
+
+extension Console {
+    /// Warns on stderr about each node whose results are missing.
+    func noteMissing(_ nodes: [ClusterNode]) {
+        for node in nodes.sorted(by: { $0.id < $1.id }) {
+            note("no results from \(node.id) (\(node.statusText)): \(node.reason)".singleLine)
+        }
+    }
+}

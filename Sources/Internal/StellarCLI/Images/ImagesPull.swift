@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import SwiftProtobuf
 
 struct ImagesPull: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -37,9 +38,9 @@ struct ImagesPull: Verb {
         let image = try ImageArgument.required(image)
         let reporter = ProgressReporter(console: console, mode: progress.progress)
         try await withClient(limit: nil) { client in
-            let snapshotter = snapshotter
+            let request = ImagesPullRequest.with { ($0.image, $0.snapshotter) = (image, snapshotter) }
             try await reporter.run(outlivesUs: false) {
-                try await client.node.pullImage(image, snapshotter: snapshotter) { reporter.report(ProgressEvent($0)) }
+                try await client.images.pull(request) { reporter.report(ProgressEvent($0)) }
             }
         }
         report(image, "pulled")

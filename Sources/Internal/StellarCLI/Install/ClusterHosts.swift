@@ -9,8 +9,8 @@ final class ClusterHosts {
     /// The nodes, starting with those that are up and have a public address.
     private(set) var nodes: [ClusterNode] = []
     private(set) var claims: [NetworkClaim] = []
-    /// Identifies the cluster, like ``HostDescription/cluster``; nil if it has no CA.
-    let cluster: String?
+    /// Identifies the cluster, like ``HostDescription/cluster``.
+    let cluster: String
     private let command: any Verb
     private let context: SavedContext
     /// The node to ask instead of the context's usual one.
@@ -40,7 +40,7 @@ final class ClusterHosts {
     /// sctl may have reached a site that is cut off. If this machine knows a public node that the site has never heard of,
     /// asks that one from now on.
     func preferPublicSide(over node: String) async throws {
-        guard cluster != nil, live.allSatisfy({ $0.hasTunnelAddress && $0.publicAddresses.isEmpty }) else { return }
+        guard live.allSatisfy({ $0.hasTunnelAddress && $0.publicAddresses.isEmpty }) else { return }
         let known = nodes.map(\.id) + [node]
         for (name, host) in context.nodes where !known.contains(name) {
             let other = try StellarEndpoint(host.description)
@@ -63,7 +63,6 @@ final class ClusterHosts {
 
     /// The record of a node's public key, as JSON.
     func credential(of node: String) async throws -> String? {
-        guard cluster != nil else { return nil }
         let credentials: [AccessCredential] = try await command.withClient(endpoint ?? context.endpoint()) {
             try await $0.access.credentials()
         }
@@ -127,7 +126,7 @@ final class ClusterHosts {
     private func connect(to node: String, through jump: RemoteHost) throws -> RemoteHost? {
         let address = IPv4Address.tunnel(of: node)
         // Clusters share tunnel addresses, so ssh records the key of a host without a known address under a longer name.
-        let name = "\(address).\((cluster ?? "open").prefix(12)).stellar"
+        let name = "\(address).\(cluster.prefix(12)).stellar"
         let target = try context.nodes[node] ?? SSHHost(argument: "\(SSHSettings(of: jump.target).user)@\(name)")
         let settings = try SSHSettings(of: target)
         // The recorded port may be that of a port forward, or that of sshd itself.
@@ -155,21 +154,17 @@ extension Failure {
 }
 
 extension APIClient {
-    /// The SHA-256 of the cluster's CA certificate; nil if it has none.
+    /// The SHA-256 of the cluster's CA certificate.
     ///
     /// - Throws: ``Failure`` unless the CA is named after the context's cluster ID, which rotations and restores keep.
     ///   A forged CA can have that name, but then its checksum matches no node of another cluster.
-    func clusterChecksum(for context: SavedContext) async throws -> String? {
-        let mismatch = Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)
-        do {
-            let trusted: String = try await self.access.authority()
-            // During a rotation the nodes' lists differ, but all contain the CA that is first in any of them.
-            let certificate = CertificateAuthority(announced: trusted).certificate
-            guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else { throw mismatch }
-            return Digest.sha256(Array(certificate.utf8)).hexadecimal
-        } catch let error as RPCError where error.code == .unimplemented {
-            guard context.cluster.isEmpty else { throw mismatch }
-            return nil
+    func clusterChecksum(for context: SavedContext) async throws -> String {
+        let trusted: String = try await self.access.authority()
+        // During a rotation the nodes' lists differ, but all contain the CA that is first in any of them.
+        let certificate = CertificateAuthority(announced: trusted).certificate
+        guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else {
+            throw Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)
         }
+        return Digest.sha256(Array(certificate.utf8)).hexadecimal
     }
 }

@@ -71,7 +71,7 @@ struct ClusterInit: Verb {
         {
             throw Failure(
                 "this machine already has a cluster named \(name); choose another name with --context, or add the server "
-                    + "to that cluster with: sctl node add \(options.host)",
+                    + "to that cluster with: \(Remedy("node", "add", options.host))",
                 status: .conflict
             )
         }
@@ -99,9 +99,9 @@ struct ClusterInit: Verb {
             outcome,
             "\(text). You are logged in (context \(name)).".singleLine
         )
-        let sctl = StellarEndpoint.socket == nil ? "sctl" : "sctl --context \(name)"
-        console.note("Next, in a directory with a compose file: \(sctl) deploy".singleLine)
-        console.note("To add another server: \(sctl) node add USER@HOST".singleLine)
+        let options = StellarEndpoint.socket == nil ? [] : ["--context", name]
+        console.note("Next, in a directory with a compose file: \(Remedy(arguments: options + ["deploy"]))".singleLine)
+        console.note("To add another server: \(Remedy(arguments: options + ["node", "add", "USER@HOST"]))".singleLine)
     }
 
     private func noteProblems(in context: String) async throws {
@@ -156,7 +156,8 @@ struct ClusterInit: Verb {
                 current.flatMap { $0 == restored ? nil : "the context \($0)" }
             }
         guard let other else { return "Your commands go to the new server (context \(restored))." }
-        return "Your commands still go to \(other). To reach the new server, use: sctl --context \(restored) COMMAND"
+        return
+            "Your commands still go to \(other). To reach the new server, use: \(Remedy("--context", restored, "COMMAND"))"
     }
 
     /// Returns the last event.
@@ -204,8 +205,8 @@ struct ClusterInit: Verb {
         }
         return [
             "Scheduled backups are on. Next, point your DNS records at this server.",
-            "On each other machine that was logged in to the old cluster, run: sctl login --addr \(address) ~/.config/stellar/login",
-            "To add another server: sctl node add USER@HOST",
+            "On each other machine that was logged in to the old cluster, run: \(Remedy("login", "--addr", address)) ~/.config/stellar/login",
+            "To add another server: \(Remedy("node", "add", "USER@HOST"))",
         ]
     }
 }

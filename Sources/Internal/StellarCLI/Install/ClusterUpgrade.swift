@@ -6,10 +6,9 @@ struct ClusterUpgrade: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "upgrade",
         abstract: "Upgrade Stellar on all nodes over SSH, one at a time.",
-        usage: "sctl [global options] cluster upgrade [--binary <file>] [--yes] [<node> ...]",
+        usage: "sctl [global options] cluster upgrade [--binary <file>] [<node> ...]",
         discussion: """
             Update sctl on this machine first, because the command installs the same version on the nodes. \
-            If defaults have changed, it lists them and asks first. \
             Containers keep running. If a node is not healthy within two minutes, it rolls back \
             and the upgrade stops. Nodes that are up to date or offline are skipped. Run this command again when \
             the offline nodes are back.
@@ -21,7 +20,6 @@ struct ClusterUpgrade: Verb {
     )
 
     @OptionGroup var binary: BinaryOption
-    @Flag(name: .shortAndLong, help: "Accept changed defaults without asking.") var yes = false
     @Argument(
         help: ArgumentHelp("The nodes to upgrade. (default: all nodes)", valueName: "node"),
         completion: NameCompletion.nodes
@@ -35,14 +33,12 @@ struct ClusterUpgrade: Verb {
         let hosts = try await ClusterHosts(self, context: context)
         let members = hosts.nodes
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
-            throw Failure("there is no node \(unknown); see: sctl cluster nodes", status: .notFound)
+            throw Failure("there is no node \(unknown); see: \(Remedy("cluster", "nodes"))", status: .notFound)
         }
-        // The reported overlay also covers nodes that are offline or not named, and those that set it with a flag.
-        for node in members { try Self.checkOverlay(hosts.claim(of: node.id)?.overlay, of: node.id) }
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
-        var outdated: [(node: ClusterNode, host: RemoteHost, facts: HostDescription, binary: NodeBinary)] = []
+        var outdated: [(node: ClusterNode, host: RemoteHost, binary: NodeBinary)] = []
         var offline: [String] = []
         // Nodes that must be up before a working one restarts, because the new version may be why they are down.
         var awaited: [String] = []
@@ -54,15 +50,13 @@ struct ClusterUpgrade: Verb {
                 continue
             }
             let host = try hosts.connect(to: node.id)
-            let facts = try host.facts()
-            if let binary = try newBinary(for: node, with: facts, from: &binaries) {
-                outdated.append((node, host, facts, binary))
+            if let binary = try newBinary(for: node, with: host.facts(), from: &binaries) {
+                outdated.append((node, host, binary))
             }
             if !isUp { awaited.append(node.id) }
         }
-        try UpgradeNotice.confirm(upgradeOf: outdated.map(\.facts), yes: yes, console: console)
         var count = 0
-        for (index, (node, host, _, binary)) in outdated.enumerated() {
+        for (index, (node, host, binary)) in outdated.enumerated() {
             do {
                 if node.nodeStatus == .alive {
                     try await hosts.waitUntilUp(awaited)
@@ -108,16 +102,6 @@ struct ClusterUpgrade: Verb {
         }
     }
 
-    /// Refuses an overlay with which the new daemon would not start.
-    static func checkOverlay(_ overlay: String?, of node: String) throws {
-        guard overlay == RemovedOverlay.name else { return }
-        throw Failure(
-            "cannot upgrade \(node): \(RemovedOverlay.problem)",
-            status: .conflict,
-            notes: ["No node was changed.", RemovedOverlay.advice]
-        )
-    }
-
     /// Checks a host, so that a problem stops the upgrade before it changes the first node.
     ///
     /// - Returns: nil if the host is up to date.
@@ -132,7 +116,6 @@ struct ClusterUpgrade: Verb {
                 status: .conflict
             )
         }
-        try Self.checkOverlay(facts.configuration["Overlay"], of: node.id)
         let binary = try binaries.binary(for: facts)
         guard !binary.isInstalled(on: facts) else { return nil }
         guard !facts.isPackaged else {

@@ -34,8 +34,6 @@ struct HostDescription {
     var isRoot: Bool { self["user"] == "root" }
     /// Identifies the cluster that the host has joined; nil if it has joined none.
     var cluster: String? { self["cluster"] }
-    /// The version of the installed `stellar`, such as `0.4.0`; nil if it is missing or does not run.
-    var version: String? { self["version"] }
     /// The SHA-256 of the installed `stellar`.
     var checksum: String? { self["binary"] }
     /// The SHA-256 of the `stellar-caddy` next to it.
@@ -51,16 +49,16 @@ struct HostDescription {
 
     private func runs(_ service: String) -> Bool { values["service"]?.contains(service) ?? false }
 
-    /// Whether the host trusts the CA with this checksum. With nil, whether it is a node without a CA.
-    func belongs(to cluster: String?) -> Bool { values["cluster"]?.contains(cluster ?? "unknown") ?? false }
+    /// Whether the host trusts the CA with this checksum.
+    func belongs(to cluster: String) -> Bool { values["cluster"]?.contains(cluster) ?? false }
 
     /// Guards against an SSH address that now leads to another machine.
     ///
-    /// - Parameter expected: The checksum of the cluster's CA certificate; nil if it has none.
-    func checkIsNode(_ name: String, of expected: String?) throws {
+    /// - Parameter expected: The checksum of the cluster's CA certificate.
+    func checkIsNode(_ name: String, of expected: String) throws {
         if nodeName == name, belongs(to: expected) { return }
         throw Failure(
-            "\(host) is not the node \(name) any more; to record its new SSH address, run: sctl node add USER@HOST",
+            "\(host) is not the node \(name) any more; to record its new SSH address, run: \(Remedy("node", "add", "USER@HOST"))",
             status: .conflict
         )
     }

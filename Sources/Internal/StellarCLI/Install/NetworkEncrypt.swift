@@ -9,8 +9,7 @@ struct NetworkEncrypt: Verb {
         usage: "sctl [global options] network encrypt",
         discussion: """
             WireGuard encrypts the traffic between nodes, and lets machines behind NAT join. One node must accept \
-            connections from all others on 9000/tcp and on its WireGuardPort: 7947/udp, or 51820/udp if the \
-            cluster was created by hand or with version 0.4.0.
+            connections from all others on 9000/tcp and on its WireGuardPort, which is 7947/udp by default.
 
             All daemons restart together, which briefly interrupts traffic between nodes. Containers keep running. \
             If the command is interrupted, run it again.
@@ -52,7 +51,9 @@ extension ClusterHosts {
             for host in hosts { try host.run("start", ["start"]) }
             try await waitUntilUp(names)
         } catch var failure as Failure {
-            failure.notes.append("The switch to WireGuard needs every node. To finish it, run: sctl network encrypt")
+            failure.notes.append(
+                "The switch to WireGuard needs every node. To finish it, run: \(Remedy("network", "encrypt"))"
+            )
             throw failure
         }
         return true

@@ -10,8 +10,7 @@ struct NodeAdd: Verb {
         discussion: """
             Nodes that all share a private network must reach each other on 9000/tcp, 7946/tcp and 7946/udp. \
             Otherwise the whole cluster switches to WireGuard, which briefly interrupts traffic between nodes. The \
-            server then needs no inbound ports, but must reach one node on 9000/tcp and 7947/udp (51820/udp \
-            if the cluster was created by hand or with version 0.4.0). If no public \
+            server then needs no inbound ports, but must reach one node on 9000/tcp and 7947/udp. If no public \
             node is up, the nodes must reach the server on these ports instead.
 
             The command lists each port that becomes public on the server. It asks first if a port has been private \
@@ -61,16 +60,16 @@ extension NodeAdd {
         guard let own = groups[node], let first = NodeGroups.ranked(Array(groups.values)).first else { return [] }
         let members = groups.filter { $0.value == first }.keys.sorted().joined(separator: ", ")
         let start = "New apps run in the group \(first) (\(members))."
-        let label = "sctl node label \(node) \(NodeGroups.label)"
+        func label(_ group: String) -> Remedy { Remedy("node", "label", node, "\(NodeGroups.label)=\(group)") }
         guard own != first else {
             return [
                 "\(start) Running replicas stay where they are, and global services also start on \(node).",
-                "To keep new replicas off \(node): \(label)=\(node)",
+                "To keep new replicas off \(node): \(label(node))",
             ]
         }
         return [
             "\(start) \(node) is in the group \(own), so it gets only services that ask for it.",
-            "To run a service there, give it \"x-stellar: {node: \(node)}\". To let all apps use it: \(label)=\(first)",
+            "To run a service there, give it \"x-stellar: {node: \(node)}\". To let all apps use it: \(label(first))",
         ]
     }
 }
@@ -97,7 +96,8 @@ private struct Enrollment {
         if installer.isNew, hosts.nodes.contains(where: { $0.id == installer.name }) {
             let name = installer.name
             let advice =
-                hosts.live.map(\.id).contains(name) ? "" : ", or remove that node with: sctl node remove --gone \(name)"
+                hosts.live.map(\.id).contains(name)
+                ? "" : ", or remove that node with: \(Remedy("node", "remove", "--gone", name))"
             throw Failure(
                 "the cluster already has a node \(name); choose another name with --name\(advice)",
                 status: .conflict
@@ -116,7 +116,7 @@ private struct Enrollment {
                 "\(host) belongs to another cluster, or was removed from this one",
                 status: .conflict,
                 notes: [
-                    "Take it out of that cluster first: sctl --context CLUSTER node remove --uninstall \(name)",
+                    "Take it out of that cluster first: \(Remedy("--context", "CLUSTER", "node", "remove", "--uninstall", name))",
                     "Or run there: systemctl stop stellar && mv /var/lib/stellar /var/lib/stellar.old",
                 ]
             )
@@ -128,7 +128,7 @@ private struct Enrollment {
             status: .conflict,
             notes: [
                 "If it joined while a site was cut off, first run this command for an older node at that site.",
-                "If you removed it, uninstall it before you add it again: sctl node remove --uninstall --force \(host)",
+                "If you removed it, uninstall it before you add it again: \(Remedy("node", "remove", "--uninstall", "--force", host))",
             ]
         )
     }
@@ -147,7 +147,7 @@ private struct Enrollment {
             try await confirmPorts()
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
-                try await $0.access.createToken(lifetime: .seconds(3600), uses: 1, login: nil).text
+                try await $0.access.createToken(lifetime: .seconds(3600), uses: 1).text
             }
         } else {
             installer.configuration.stopUsingForward()
@@ -379,7 +379,7 @@ private struct Enrollment {
         for node in exposed.isEmpty ? live : exposed {
             guard let host = try hosts.connectIfReachable(to: node.id) else {
                 problems.append(
-                    "cannot connect to \(node.id) over SSH; to record its address, run: sctl node add USER@HOST"
+                    "cannot connect to \(node.id) over SSH; to record its address, run: \(Remedy("node", "add", "USER@HOST"))"
                 )
                 continue
             }
@@ -408,7 +408,7 @@ private struct Enrollment {
             let ports = inbound.ports.joined(separator: " and ")
             notes = [
                 "Add a public server first.",
-                "Or forward \(ports) to one node, and run: sctl node add USER@NODE --public-addr ADDRESS",
+                "Or forward \(ports) to one node, and run: \(Remedy("node", "add", "USER@NODE", "--public-addr", "ADDRESS"))",
             ]
         }
         throw Failure(problems, status: .unavailable, notes: notes)
@@ -419,7 +419,8 @@ private struct Enrollment {
     /// Checks that containers reach the peer, and switches to WireGuard if direct routing does not work.
     private mutating func connectContainers(to peer: String) async throws {
         guard try await !containersReach(peer) else { return }
-        let advice = "\(installer.name) has joined. To keep apps off it meanwhile: sctl node drain \(installer.name)"
+        let advice =
+            "\(installer.name) has joined. To keep apps off it meanwhile: \(Remedy("node", "drain", installer.name))"
         if overlay == "routes" {
             // Many cloud networks drop packets from addresses that they did not assign.
             console.note("This network cannot route container traffic directly")
@@ -432,7 +433,7 @@ private struct Enrollment {
             guard try await !containersReach(peer) else { return }
         }
         throw Failure(
-            "containers on \(installer.name) cannot reach containers on \(peer); see: sctl cluster health",
+            "containers on \(installer.name) cannot reach containers on \(peer); see: \(Remedy("cluster", "health"))",
             status: .unavailable,
             notes: [advice]
         )
@@ -447,6 +448,6 @@ private struct Enrollment {
             }
             try await Task.sleep(for: .seconds(1))
         }
-        throw Failure("\(installer.name) has no subnet yet; see: sctl network list", status: .timedOut)
+        throw Failure("\(installer.name) has no subnet yet; see: \(Remedy("network", "list"))", status: .timedOut)
     }
 }

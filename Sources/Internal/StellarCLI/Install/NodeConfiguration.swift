@@ -3,8 +3,6 @@ import StellarCore
 /// A daemon's configuration file, which keeps the settings that the installer does not know. Names match in any case.
 struct NodeConfiguration: Equatable {
     static let gossipPort = 7946
-    /// WireGuard's usual port is left to the owner's own VPN. It stays the daemon's default, which older clusters rely on.
-    private static let newClusterWireGuardPort = 7947
     private static let maximumBytes = 1 << 20
     /// The settings that a new node does not inherit from the cluster.
     private static let perNode = [
@@ -31,7 +29,7 @@ struct NodeConfiguration: Equatable {
     }
 
     var apiPort: Int { self["GRPCAddress"]?.split(separator: ":").last.flatMap { Int($0) } ?? 9000 }
-    var wireguardPort: Int { self["WireGuardPort"].flatMap { Int($0) } ?? 51820 }
+    var wireguardPort: Int { self["WireGuardPort"].flatMap { Int($0) } ?? ClusterListener.defaultWireGuardPort }
     /// The ports at which the node accepts WireGuard tunnels.
     var tunnelPorts: [String] { ["\(apiPort)/tcp", "\(wireguardPort)/udp"] }
     private var addressBesideForward: String { "127.0.0.2:\(apiPort)" }
@@ -41,12 +39,6 @@ struct NodeConfiguration: Equatable {
         let gateway =
             (self["GatewayAddress"] ?? ":9001").split(separator: ":").last.map { "\($0)/tcp (HTTP API), " } ?? ""
         return "\(apiPort)/tcp (API), \(gateway)and \(Self.gossipPort) or \(wireguardPort)/udp (between nodes)"
-    }
-
-    /// Chooses the ports of a new cluster, unless the user has.
-    mutating func useNewClusterPorts() {
-        guard self["WireGuardPort"] == nil else { return }
-        set("WireGuardPort", to: JSONNode(.number("\(Self.newClusterWireGuardPort)")))
     }
 
     /// Takes the ports of a node in the cluster that this one joins.

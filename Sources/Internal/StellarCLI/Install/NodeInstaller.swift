@@ -84,7 +84,9 @@ struct NodeInstaller {
         }
         binary = (isNew || facts.checksum == nil) && !facts.isPackaged ? try binaries.binary(for: facts) : nil
         if binary == nil, let chosen = binaries.chosen, chosen.checksum != facts.checksum {
-            let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
+            let advice =
+                facts.isPackaged
+                ? "upgrade its package with apt" : "use: \(Remedy("cluster", "upgrade", "--binary", "FILE"))"
             throw Failure("\(host.name) has another version of Stellar; to replace it, \(advice)", status: .conflict)
         }
         guard isNew || options.name ?? facts.nodeName == facts.nodeName else {
@@ -109,7 +111,6 @@ struct NodeInstaller {
         // Nodes join with tokens, so no join window is needed. They may be in other data centers.
         configuration["Admission"] = configuration["Admission"] ?? "approve"
         configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
-        configuration.useNewClusterPorts()
         // The other overlays need IPv4.
         if facts.network.detected == nil { configuration["Overlay"] = "wireguard" }
     }
@@ -211,7 +212,7 @@ struct NodeInstaller {
         } else if let process = facts.listener(on: 80) ?? facts.listener(on: 443) {
             let message =
                 process.hasPrefix("docker")
-                ? "Docker uses port 80 or 443. Leave it running, and move its projects with: sctl deploy --from-docker"
+                ? "Docker uses port 80 or 443. Leave it running, and move its projects with: \(Remedy("deploy", "--from-docker"))"
                 : "Warning: \(process) uses port 80 or 443. Stop it before you deploy web apps."
             console.note(message.singleLine)
         }
@@ -245,14 +246,14 @@ extension GlobalOptions {
         // Other commands would use that daemon, which may belong to another cluster than the current context.
         if name == nil, let daemon = environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket {
             throw Failure(
-                "this command uses SSH, not \(daemon); choose the cluster with --context (see: sctl context list)"
+                "this command uses SSH, not \(daemon); choose the cluster with --context (see: \(Remedy("context", "list")))"
             )
         }
         guard let context = try name.map({ try SavedContext.named($0) }) ?? SavedContext.current(),
             !context.nodes.isEmpty
         else {
             throw Failure(
-                "this machine has no SSH access to a cluster yet; run \"sctl cluster init USER@HOST\", which sets up a new "
+                "this machine has no SSH access to a cluster yet; run \(Remedy("cluster", "init", "USER@HOST")), which sets up a new "
                     + "server or logs in to an existing node"
             )
         }
@@ -277,7 +278,7 @@ extension SavedContext {
     func host(of node: String) throws -> SSHHost {
         guard let host = nodes[node] else {
             throw Failure(
-                "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
+                "this machine does not know the SSH address of \(node); to record it, run: \(Remedy("node", "add", "USER@HOST"))",
                 status: .notFound
             )
         }

@@ -14,23 +14,26 @@ struct JobList: AppVerb {
             Shows each job's schedule, next run and last result. Services with pre_start steps are listed too.
 
             EXAMPLES:
-              sctl jobs list              # List all jobs
+              sctl jobs list              # List the project's jobs, or all
               sctl jobs list shop         # List the jobs of one app
               sctl jobs list shop.backup  # List the recent runs of one job
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
     @Argument(
-        help: ArgumentHelp("The app or job: APP or APP.SERVICE. (default: all jobs)", valueName: "name"),
+        help: ArgumentHelp(
+            "The app or job: APP or APP.SERVICE. (default: this directory's project, or all)",
+            valueName: "name"
+        ),
         completion: NameCompletion.jobs
     )
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        let name = try await resolver(project).filter(name, for: .read) ?? ""
+        let name = try await listed(name.map { [$0] } ?? [], in: scope).first ?? ""
         let jobs = try await client.jobs(of: name).map(\.source.message)
         for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
         render(jobs) {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCore
 import StellarPlatform
 
 struct JobStart: AppVerb {
@@ -52,7 +53,9 @@ struct JobStart: AppVerb {
         } catch {
             guard let job = started?.job else { throw error }
             var failure = Failure(error, endpoint: try? globals.endpoint())
-            failure.notes.append("The run may still be in progress. Check its result with: sctl jobs list \(job)")
+            failure.notes.append(
+                "The run may still be in progress. Check its result with: \(Remedy("jobs", "list", job))"
+            )
             throw failure
         }
     }

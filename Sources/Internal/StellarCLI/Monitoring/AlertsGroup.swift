@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -45,7 +46,8 @@ struct AlertsAdd: Verb {
             $0.format = format?.rawValue ?? ""
         }
         let receiver = try await withClient { try await $0.monitor.addReceiver(request) }
-        let text = "Added \(receiver.name) (\(receiver.format)). To try it, run: sctl alerts test \(receiver.name)"
+        let text =
+            "Added \(receiver.name) (\(receiver.format)). To try it, run: \(Remedy("alerts", "test", receiver.name))"
         report(receiver.name, "added", text.singleLine)
     }
 }
@@ -69,7 +71,8 @@ struct AlertsList: Verb {
         }
         render(response) {
             (response.alerts.isEmpty ? "No alerts.\n" : alerts.text) + "\n"
-                + (response.receivers.isEmpty ? "No receivers. Add one with: sctl alerts add URL\n" : receivers.text)
+                + (response.receivers.isEmpty
+                    ? "No receivers. Add one with: \(Remedy("alerts", "add", "URL"))\n" : receivers.text)
         }
     }
 }
@@ -94,7 +97,10 @@ struct AlertsTest: Verb {
         try await withClient { client in
             let names = if let receiver { [receiver] } else { try await client.monitor.alerts().receivers.map(\.name) }
             guard !names.isEmpty else {
-                throw Failure("there are no receivers; add one with: sctl alerts add URL", status: .notFound)
+                throw Failure(
+                    "there are no receivers; add one with: \(Remedy("alerts", "add", "URL"))",
+                    status: .notFound
+                )
             }
             var failures: [String] = []
             for name in names {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import NIOCore
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import StellarRPC
 import SwiftProtobuf
@@ -49,7 +50,10 @@ struct Dashboard: Verb {
         let login = try await withClient { try await $0.dashboard.createLink(.with { $0.published = link }) }
         guard link else { return try await runTunnel(code: login.code) }
         guard !login.url.isEmpty else {
-            throw Failure("the dashboard is not published; run: sctl dashboard --publish HOST", status: .notFound)
+            throw Failure(
+                "the dashboard is not published; run: \(Remedy("dashboard", "--publish", "HOST"))",
+                status: .notFound
+            )
         }
         console.print("\(login.url)#login=\(login.code)")
     }
@@ -61,7 +65,7 @@ struct Dashboard: Verb {
             throw Failure("the dashboard is published, but \(response.warning.singleLine)", status: .unavailable)
         }
         report(host, "published", "Published the dashboard at \(response.url)")
-        console.note("Point \(host) at your nodes in DNS. To get a login link, run: sctl dashboard --link")
+        console.note("Point \(host) at your nodes in DNS. To get a login link, run: \(Remedy("dashboard", "--link"))")
     }
 
     private func runTunnel(code: String) async throws {

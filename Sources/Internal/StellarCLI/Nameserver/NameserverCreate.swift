@@ -19,7 +19,6 @@ struct NameserverCreate: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var record: RecordTypeOption
-    @OptionGroup var waiting: WaitOption
 
     @Option(name: .long, help: ArgumentHelp("How long clients may cache the record.", valueName: "seconds"))
     var ttl: UInt32 = 0
@@ -87,11 +86,9 @@ struct NameserverCreate: Verb {
         let record = try checked
         try await withClient { client in
             let others = add ? try await client.nameserver.lookup(record.name) : []
-            // Compare decoded records, because older daemons encode the options differently.
             let different = others.filter { (try? Record($0)) != record }
             try await client.nameserver.create(record.name, different + [NameserverRecord(record)])
         }
         report(record.name, "created", "added \(record.name)=\(record.value) (\(self.record.type))")
-        try await wait(waiting)
     }
 }

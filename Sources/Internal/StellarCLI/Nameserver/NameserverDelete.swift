@@ -17,7 +17,6 @@ struct NameserverDelete: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var record: RecordTypeOption
-    @OptionGroup var waiting: WaitOption
 
     @Argument(help: ArgumentHelp("The DNS name, without a trailing dot.", valueName: "name"))
     var name: String?
@@ -36,6 +35,5 @@ struct NameserverDelete: Verb {
         let type = try record.recordType
         try await withClient { try await $0.nameserver.delete(name, type: type) }
         report(name, "deleted", "removed \(name) (\(record.type))")
-        try await wait(waiting)
     }
 }

@@ -60,9 +60,7 @@ struct NameserverList: Verb {
 
     /// Formats the options of an SRV record. Other records show `nil`, as in the original Stellar.
     private static func options(of record: NameserverRecord) -> String {
-        guard record.hasOptions else { return "nil" }
-        guard let options = try? Record(record).options else { return record.options.typeURL }
-        return "\(options)"
+        (try? Record(record))?.options?.description ?? "nil"
     }
 }
 

@@ -53,7 +53,6 @@ struct NetworkList: Verb {
             if !claim.address.isEmpty { lines.append("  host     \(claim.address), overlay \(claim.overlay)") }
             if claim.hasRoute { lines.append("  route    \(claim.route.text)") }
         }
-        for route in overview.added { lines += ["", "\(route.cidr)  added", "  route    \(route.text)"] }
         return lines.map { "\($0)\n" }.joined()
     }
 }

@@ -6,13 +6,7 @@ extension APIClient {
     /// Asks the cluster which ports a change of a node would make public or close.
     func previewPorts(after change: NetworkNodeChange) async throws -> NetworkPortPreview {
         let response: NetworkPortsResponse = try await network.ports(.with { $0.change = change })
-        guard !response.hasPreview, change.isPublic else { return response.preview }
-        // Version 0.4.0 has no preview, and opens its ports on every node.
-        return .with { preview in
-            preview.messages = response.ports.filter { !$0.port.hasPrefix("127.") }.map {
-                "Port \($0.port) of \($0.service) may become public on \(change.node)."
-            }
-        }
+        return response.preview
     }
 }
 

@@ -43,7 +43,7 @@ struct Ports: Verb {
             if ports.isEmpty { try await checkExists(name) }
             if let port, ports.isEmpty {
                 throw Failure(
-                    "\(name) does not publish port \(port); to reach it from here: sctl forward \(name) \(port)",
+                    "\(name) does not publish port \(port); to reach it from here: \(Remedy("forward", name, port))",
                     status: .notFound
                 )
             }
@@ -58,7 +58,7 @@ struct Ports: Verb {
     private func checkExists(_ name: String) async throws {
         let app = try await withCluster { try await $0.definition(of: ApplicationName.app(of: name)) }.app
         guard let service = Selection(name)?.service, app.service(named: service) == nil else { return }
-        throw Failure("\(name) not found (see: sctl ps)", status: .notFound)
+        throw Failure("\(name) not found (see: \(Remedy("ps")))", status: .notFound)
     }
 
     static func table(_ ports: [NetworkServicePort]) -> String {

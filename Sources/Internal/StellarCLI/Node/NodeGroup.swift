@@ -6,7 +6,7 @@ struct NodeGroup: AsyncParsableCommand {
         abstract: "Add, drain and remove nodes.",
         subcommands: [
             ClusterNodes.self, NodeAdd.self, NodeRemove.self, NodeCordon.self, NodeUncordon.self, NodeDrain.self,
-            NodeLabel.self, NodeContainersGroup.self,
+            NodeLabel.self,
         ]
     )
 }

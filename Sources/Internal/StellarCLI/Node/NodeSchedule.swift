@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import SwiftProtobuf
 
 /// The argument that names a node.
@@ -40,7 +41,7 @@ struct NodeCordon: Verb {
         let node = try argument.name
         _ = try await withClient { try await $0.cluster.schedule(node, .cordon) }
         report(node, "cordoned")
-        console.note("to undo: sctl node uncordon \(node)")
+        console.note("to undo: \(Remedy("node", "uncordon", node))")
     }
 }
 
@@ -73,12 +74,12 @@ struct NodeUncordon: Verb {
         if reinstate {
             try await withClient { try await $0.backups.reinstate(.with { $0.node = node }) }
             console.note(
-                "\(node) accepts changes. If you keep it, choose a new backup location: sctl backups setup URL"
+                "\(node) accepts changes. If you keep it, choose a new backup location: \(Remedy("backups", "setup", "URL"))"
                     .singleLine
             )
         }
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")
-        console.note("replicas do not move back automatically; to spread them, run: sctl apps rebalance")
+        console.note("replicas do not move back automatically; to spread them, run: \(Remedy("apps", "rebalance"))")
     }
 }

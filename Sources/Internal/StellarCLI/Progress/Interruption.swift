@@ -1,3 +1,4 @@
+import StellarCore
 import StellarPlatform
 import Synchronization
 
@@ -9,7 +10,8 @@ enum Interruption {
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
     private static let isPending = Atomic(false)
     private static let hidesCursor = Atomic(false)
-    private static let outlivesUs = Atomic(false)
+    /// The address of the C string that the handler prints. It is never freed, because a handler may be reading it.
+    private static let farewell = Atomic<UInt>(0)
 
     /// Installs the signal handlers.
     ///
@@ -19,19 +21,15 @@ enum Interruption {
     static func watch(hidesCursor: Bool, outlivesUs: Bool) {
         // This also initializes the lazy statics, which would not be safe in a signal handler.
         self.hidesCursor.store(hidesCursor, ordering: .relaxed)
-        self.outlivesUs.store(outlivesUs, ordering: .relaxed)
+        let advice =
+            "interrupted; the operation continues on the cluster (see: \(Remedy("why")), \(Remedy("events")))\n"
+            + "to cancel a deploy: \(Remedy("rollback", "APP"))\n"
+        prepare(farewell: outlivesUs ? advice : "")
         for number in signals {
             signal(number) { number in
                 // Only async-signal-safe functions may be called here; see signal-safety(7).
                 if Interruption.hidesCursor.load(ordering: .relaxed) { Interruption.write("\u{1B}[?25h\r\n") }
-                if Interruption.outlivesUs.load(ordering: .relaxed) {
-                    Interruption.write(
-                        "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
-                    )
-                    Interruption.write(
-                        "to manage a rolling update: sctl apps rollout pause APP, or sctl rollback APP\n"
-                    )
-                }
+                Interruption.writeFarewell()
                 _exit(128 + number)
             }
         }
@@ -45,10 +43,12 @@ enum Interruption {
 
     /// Makes Ctrl-C say what becomes of a restore.
     static func explainDuringRestore() {
+        prepare(
+            farewell:
+                "\ninterrupted; if the download had finished, the restore continues (see: \(Remedy("why", "APP")))\n"
+        )
         signal(SIGINT) { number in
-            Interruption.write(
-                "\ninterrupted; if the download had finished, the restore continues (see: sctl why APP)\n"
-            )
+            Interruption.writeFarewell()
             _exit(128 + number)
         }
     }
@@ -73,6 +73,15 @@ enum Interruption {
 
     static func unwatch() {
         for number in signals { signal(number, SIG_DFL) }
+    }
+
+    private static func prepare(farewell text: String) {
+        farewell.store(UInt(bitPattern: strdup(Console.current.remedies.render(text))), ordering: .releasing)
+    }
+
+    private static func writeFarewell() {
+        guard let text = UnsafePointer<CChar>(bitPattern: farewell.load(ordering: .acquiring)) else { return }
+        _ = StellarPlatform.write(STDERR_FILENO, text, strlen(text))
     }
 
     private static func write(_ text: StaticString) {

@@ -8,6 +8,8 @@ struct ProgressEvent: Equatable, Sendable {
     var slot = ""
     var node = ""
     var state = ""
+    /// The word for a job that is not running, such as `scheduled`.
+    var restingState: String?
     var version: ReplicaVersion?
     /// The image that the replica is pulling.
     var image = ""
@@ -34,6 +36,7 @@ extension ProgressEvent {
             slot = status.replica?.description ?? status.service
             node = status.node?.singleLine ?? ""
             state = status.state.rawValue
+            restingState = status.restingState?.singleLine
             version = status.version
             message = status.reason?.singleLine ?? ""
             log = status.log.map(\.singleLine)
@@ -51,7 +54,7 @@ extension ProgressEvent {
         }
     }
 
-    init(_ progress: RuntimePullProgress) {
+    init(_ progress: ImagesPullProgress) {
         layer = progress.ref.singleLine
         layerStatus = progress.status.singleLine
         offset = progress.offset

@@ -59,7 +59,7 @@ struct ProgressModel {
 
     private static func logCommand(for event: ProgressEvent) -> String {
         // An event about a whole service comes from one of its `pre_start` steps.
-        ContainerID(event.slot) == nil ? "sctl jobs logs \(event.slot)" : "sctl logs \(event.slot)"
+        ContainerID(event.slot) == nil ? "\(Remedy("jobs", "logs", event.slot))" : "\(Remedy("logs", event.slot))"
     }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {

@@ -49,13 +49,15 @@ final class ProgressReporter: Sendable {
 
     /// Records an event. Its log lines are printed in every mode.
     func report(_ event: ProgressEvent) {
+        var event = event
+        event.message = console.remedies.render(event.message)
         let lines = state.withLock { state in
             state.dirty = true
             if form == .terminal { state.pendingText += event.logLines + event.notes }
             return state.model.apply(event, at: .now - start)
         }
         guard form != .terminal else { return }
-        for line in form == .plain ? lines : event.logLines { console.note(line) }
+        for line in form == .plain ? lines : event.logLines { console.writeError(line + "\n") }
     }
 
     /// Runs `work` and keeps the display up to date until it finishes.
@@ -78,7 +80,7 @@ final class ProgressReporter: Sendable {
             let failure =
                 switch (error as? DeployError)?.outcome {
                 case .rolledBack: "Rolled back"
-                case .paused: "Paused"
+                case .stopped: "Stopped"
                 case .superseded: "Superseded"
                 case .failed: "Failed"
                 case .waitingForNode, nil: "Not finished"

@@ -13,6 +13,7 @@ struct ProgressRow: Equatable {
     private(set) var message = ""
     /// Why it failed. This outlasts its removal by a rollback.
     private var failure: String?
+    private var restingState: String?
     /// When it was busy, since the start of the command.
     private var start: Duration?
     private var end: Duration?
@@ -20,7 +21,9 @@ struct ProgressRow: Equatable {
     init(name: String) { self.name = name }
 
     var title: String { name + (version.map { " (\($0.rawValue))" } ?? "") }
-    var displayState: String { state?.displayName(reason: message) ?? "" }
+    var displayState: String {
+        state == .stopped ? restingState ?? RestingState.completed.rawValue : state?.rawValue ?? ""
+    }
     var reason: String { failure ?? message }
     var isLeaving: Bool { state == .deleting || state == .removed }
 
@@ -43,6 +46,7 @@ struct ProgressRow: Equatable {
         if !event.node.isEmpty { node = event.node }
         version = event.version ?? version
         state = ReplicaState(rawValue: event.state)
+        restingState = event.restingState
         message = event.message
         if state == .failed { failure = message.nonEmpty ?? failure ?? "" }
         // A replica may exit until its database is up, and then become ready.

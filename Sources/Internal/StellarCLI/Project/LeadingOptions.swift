@@ -1,5 +1,4 @@
 import StellarCompose
-import StellarPlatform
 
 /// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
 ///
@@ -12,47 +11,25 @@ struct LeadingOptions: Equatable {
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
-    /// The same options after the command, as text for ``repeated(in:hasShortNames:)``. The command parses them itself.
-    var trailing = ""
-    /// The value of `--context`, which the command also parses itself.
-    var context: String?
+    /// The same options after the command. The command parses them itself.
+    var trailing: [String] = []
+    /// `--context` or `--addr` with its value, which the command also parses itself.
+    var cluster: [String] = []
 
     var projectOptions: ComposeProject.Options {
         ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
     }
 
-    /// Adds the options to the commands that a message recommends. Without them, the advice would act on the default project or
-    /// cluster, which may be production. This edits text, because the daemon gives advice too and cannot know them.
-    ///
-    /// - Parameter hasShortNames: Whether the commands depend on the project. If not, only a deploy gets the project's options.
-    func repeated(in message: String, hasShortNames: Bool = false) -> String {
+    /// The options that select the project, as arguments.
+    var project: [String] {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
         ]
-        let project =
-            options.flatMap { flag, values in values.map { "\(flag) \($0.shellQuoted) " } }.joined() + trailing
-        let cluster = context.map { "--context \($0.shellQuoted) " } ?? ""
-        guard !project.isEmpty || !cluster.isEmpty else { return message }
-        let parts = message.split(separator: "sctl ", omittingEmptySubsequences: false)
-        return parts.dropFirst().reduce(String(parts[0])) { text, part in
-            let command = String(part.prefix(while: \.isLetter))
-            let isHelp = part.prefix { !",;\n".contains($0) }.split(separator: " ").prefix(3).contains {
-                $0.hasPrefix("--help")
-            }
-            guard Self.usesCluster(command), !isHelp else { return "\(text)sctl \(part)" }
-            let usesProject = hasShortNames || Self.deployCommands.contains(command)
-            return "\(text)sctl \(cluster)\(usesProject ? project : "")\(part)"
-        }
-    }
-
-    /// Whether the word after `sctl` is a command, and not one of those that choose the cluster.
-    private static func usesCluster(_ word: String) -> Bool {
-        guard case .parse(let path, _) = CommandTopics.find([word]) else { return word == "up" || word == "down" }
-        return path != ["context"] && path != ["login"]
+        return options.flatMap { flag, values in values.flatMap { [flag, $0] } } + trailing
     }
 
     /// After these commands, the options mean the same as before them.
-    private static let deployCommands = ["up", "deploy"]
+    static let deployCommands = ["up", "deploy"]
 
     private enum Kind: Sendable { case name, file, envFile, profile }
 
@@ -92,8 +69,11 @@ struct LeadingOptions: Equatable {
                 continue
             }
             // Removing these could turn a service into the optional value of an option, as in `--pull -f FILE web`.
-            if selectsProject(flag, after: command ?? "") { options.trailing += "\(flag) \(value.shellQuoted) " }
-            if flag == "--context" { options.context = value }
+            if selectsProject(flag, after: command ?? "") { options.trailing += [flag, value] }
+            // After some Compose commands, `-a` means `--all`.
+            if flag == "--context" || flag == "--addr" || flag == "-a" && command == nil {
+                options.cluster = [flag, value]
+            }
             index += CommandTopics.takesNext(word) || ComposeCommandLine.valued.contains(word) ? 2 : 1
         }
         return options

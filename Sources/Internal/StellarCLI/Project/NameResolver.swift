@@ -70,7 +70,7 @@ struct NameResolver {
             Self.hint?.text.withLock { $0 = "\(name) is not one of this project's services: \(services)".singleLine }
         }
         guard isNamed, let app = project.app, name.prefix(while: { $0 != "." }) != app else { return name }
-        throw Failure("\(name.singleLine) not found in \(app) (see: sctl ps -p \(app))", status: .notFound)
+        throw Failure("\(name.singleLine) not found in \(app) (see: \(Remedy("ps", "-p", app)))", status: .notFound)
     }
 
     /// Resolves the name of a command that covers the whole cluster by default. Only `-p` changes that default.

@@ -15,14 +15,17 @@ struct ProjectOption: ParsableArguments {
     var projectName: String?
 
     /// Finds the project, and says whether `-p` named it. A broken project is an error only if an option selected it.
-    static func load(named name: String?) throws -> (project: ProjectOutline, isNamed: Bool) {
-        var options = LeadingOptions.current.projectOptions
+    static func load(
+        named name: String?,
+        options: ComposeProject.Options = LeadingOptions.current.projectOptions
+    ) throws -> (project: ProjectOutline, isNamed: Bool) {
+        var options = options
         options.name = name ?? options.name
         // An unset shell variable must not select this directory's project.
         guard options.name != "" else { throw ValidationError("the project name is empty") }
         let project = ProjectOutline.load(in: ".", options: options)
         let isNamed = options.name != nil
-        if let problem = project.problem, isNamed || !options.files.isEmpty || !options.envFiles.isEmpty {
+        if let problem = project.problem, isNamed || !options.files.isEmpty || !options.chosenEnvFiles.isEmpty {
             throw Failure(problem.singleLine, status: .badAppFile)
         }
         return (project, isNamed)
@@ -70,8 +73,8 @@ extension Verb {
                 guard let app = try await withCluster(nil, { try await $0.existingApp(name) }) else { return nil }
                 return app.definition.decodedSpec?.services.map(\.name)
                     ?? app.services.compactMap { ContainerID($0.name)?.service }
-            } catch let error as RPCError where error.code == .permissionDenied {
-                // The login is limited to other apps.
+            } catch let error as RPCError where [.permissionDenied, .failedPrecondition].contains(error.code) {
+                // The login is limited to other apps, or the node was removed and serves only its logs and data.
                 return nil
             }
         }

@@ -14,7 +14,7 @@ struct ProxyGroup: AsyncParsableCommand {
             """,
         subcommands: [
             ProxyList.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
-            ProxyConfig.self, ProxyReload.self,
+            ProxyConfig.self,
         ]
     )
 }
@@ -88,7 +88,7 @@ struct ProxyCerts: Verb {
         render(certificates) { Self.table(certificates, now: Int64(time(nil))) }
         if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {
             console.note(
-                "A missing certificate may still be on order. To see the errors of all nodes: sctl cluster health"
+                "A missing certificate may still be on order. To see the errors of all nodes: \(Remedy("cluster", "health"))"
             )
         }
     }

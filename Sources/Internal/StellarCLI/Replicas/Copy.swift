@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCore
 import StellarPlatform
 import StellarRPC
 import SystemPackage
@@ -166,7 +167,7 @@ struct Copy: Verb {
         var status = stat()
         if lstat(destination, &status) != 0 || [S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT) { return false }
         throw Failure(
-            "\(destination) is a link, device or pipe; copy to a file, or print with: sctl exec NAME -- cat PATH"
+            "\(destination) is a link, device or pipe; copy to a file, or print with: \(Remedy("exec", "NAME", "--", "cat", "PATH"))"
         )
     }
 

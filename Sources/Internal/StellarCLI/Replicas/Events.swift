@@ -53,7 +53,7 @@ struct Events: AppVerb {
                 console.writeRecords(printer.lines(records))
             } else {
                 let now = Int64(time(nil))
-                console.write(Array(records.map { Self.line($0, now: now) }.joined().utf8))
+                console.write(Array(records.map { console.remedies.render(Self.line($0, now: now)) }.joined().utf8))
             }
         }
         // Each node sends its own last events. Hold them back until all have arrived, and keep the newest.

@@ -54,7 +54,7 @@ struct Ps: AppVerb {
         }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
         if replicas.isEmpty, let first = selections.first {
             guard names.isEmpty else { throw Failure("\(first) has no replicas", status: .notFound) }
-            console.note("\(first) has no replicas. For the whole cluster: sctl ps --all-apps")
+            console.note("\(first) has no replicas. For the whole cluster: \(Remedy("ps", "--all-apps"))")
         }
         if !status.isEmpty { replicas.removeAll { !status.contains(Self.state(of: $0)) } }
         if services {

@@ -67,10 +67,12 @@ struct Run: Verb {
     func validate() throws {
         try options.check(words)
         guard let name = words.first, !name.hasPrefix("-") else {
-            throw ValidationError("you must specify an image or a service, for example: sctl run busybox -- sh")
+            throw ValidationError(
+                "you must specify an image or a service, for example: \(Remedy("run", "busybox", "--", "sh"))"
+            )
         }
         if let app = publish.first(where: { $0.first?.isLetter == true && !$0.contains(":") }) {
-            throw ValidationError("after run, -p takes a port; to name the project, write: sctl -p \(app) run")
+            throw ValidationError("after run, -p takes a port; to name the project, write: \(Remedy("-p", app, "run"))")
         }
         for port in publish { _ = try ForwardedPort(port) }
         if try entrypointWords()?.isEmpty == true, CommandOptions.command(words).isEmpty {
@@ -110,7 +112,7 @@ struct Run: Verb {
     private func checkIsDeployed(_ key: String, as fullName: String, client: ClusterClient) async throws {
         guard let selection = Selection(fullName), let name = selection.service else { return }
         guard let deployed = try await client.definition(of: selection.app).app.service(named: name) else {
-            throw Failure("\(fullName) is not deployed; to deploy it: sctl up -d \(key)", status: .notFound)
+            throw Failure("\(fullName) is not deployed; to deploy it: \(Remedy("up", "-d", key))", status: .notFound)
         }
         var input = LeadingOptions.current.projectOptions
         input.services = [key]
@@ -126,7 +128,7 @@ struct Run: Verb {
             "run uses the deployed \(key), but this project differs in: \(changes.joined(separator: ", "))".singleLine,
             notes: [
                 "To set a variable for this run only, add -e NAME=VALUE before \(key).",
-                "To deploy the changes first: sctl up -d \(key)", asDeployed,
+                "To deploy the changes first: \(Remedy("up", "-d", key))", asDeployed,
             ]
         )
     }

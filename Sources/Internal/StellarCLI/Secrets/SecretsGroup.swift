@@ -39,7 +39,7 @@ struct SecretNameArgument: ParsableArguments {
         guard extra.isEmpty, !name.contains("=") else {
             throw ValidationError(
                 "give only APP.NAME. A value is never an argument, because it would stay in your shell's history; "
-                    + "sctl secrets set reads it from a prompt, stdin or --file"
+                    + "\(Remedy("secrets", "set")) reads it from a prompt, stdin or --file"
             )
         }
         if let problem = Secret.problem(withName: parts[1]) { throw ValidationError(problem) }

@@ -18,13 +18,22 @@ struct SecretsList: AppVerb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
-    @Argument(help: ArgumentHelp("List only this app's secrets.", valueName: "app"), completion: NameCompletion.apps)
+    @Argument(
+        help: ArgumentHelp(
+            "List only this app's secrets. (default: this directory's project, or all)",
+            valueName: "app"
+        ),
+        completion: NameCompletion.apps
+    )
     var app: String?
 
     func run(with client: ClusterClient) async throws {
-        let app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:)) ?? ""
+        let name =
+            try await self.app == nil
+            ? listed([], in: scope).first : resolver(scope.project).target(self.app, for: .app)
+        let app = name.map(ApplicationName.app(of:)) ?? ""
         let secrets = try await client.secrets(of: app).map(\.source.message)
         render(secrets) {
             let now = Int64(time(nil))

@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarCompose
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -109,7 +110,7 @@ struct VolumesDelete: Verb {
 
     /// - Parameter volume: a name, or a placeholder for it.
     static func undoHint(_ volume: String) -> String {
-        "the trash keeps the data for a day if disk space allows; to restore it: sctl volumes undelete \(volume)"
+        "the trash keeps the data for a day if disk space allows; to restore it: \(Remedy("volumes", "undelete", volume))"
     }
 
     private func deletePermanently(_ volume: String) async throws {
@@ -138,7 +139,7 @@ struct VolumesDelete: Verb {
         console.note(
             node == nil
                 ? Self.undoHint(volume)
-                : "the trash keeps the data for a day if disk space allows (see: sctl volumes list --trash)"
+                : "the trash keeps the data for a day if disk space allows (see: \(Remedy("volumes", "list", "--trash", volume)))"
         )
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import StellarRPCProtobuf
 import SwiftProtobuf
@@ -38,7 +39,9 @@ struct VolumesExport: Verb {
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
         guard isatty(STDOUT_FILENO) == 0 else {
-            throw Failure("stdout is a terminal; redirect the backup to a file: sctl volumes export … > data.tar")
+            throw Failure(
+                "stdout is a terminal; redirect the backup to a file: \(Remedy("volumes", "export")) … > data.tar"
+            )
         }
         let isWhole = try await withClient(limit: nil) { client in
             try await client.volumes.backup(name, on: node ?? "", replaced: replaced) { responses in
@@ -88,7 +91,7 @@ struct VolumesImport: Verb {
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
         guard isatty(STDIN_FILENO) == 0 else {
-            throw Failure("stdin is a terminal; give it an archive: sctl volumes import … < data.tar")
+            throw Failure("stdin is a terminal; give it an archive: \(Remedy("volumes", "import")) … < data.tar")
         }
         var input = stat()
         let isFile = fstat(STDIN_FILENO, &input) == 0 && input.st_mode & S_IFMT == S_IFREG

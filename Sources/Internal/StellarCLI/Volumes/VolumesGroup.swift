@@ -56,7 +56,7 @@ extension Verb {
     /// Prints the result of a volume command, with its notes on stderr.
     func report(_ outcome: VolumeOutcome, action: String, text: String) {
         for volume in outcome.volumes where globals.output == .json { report(volume, action) }
-        if globals.output == .table { console.print(text.singleLine) }
+        if globals.output == .table { console.show(text.singleLine + "\n") }
         for note in outcome.notes { console.note(note.singleLine) }
     }
 }

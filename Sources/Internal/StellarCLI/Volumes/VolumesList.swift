@@ -37,7 +37,7 @@ struct VolumesList: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
     @Flag(help: "Wait for the current size of each volume, which can take minutes.")
     var size = false
@@ -46,13 +46,18 @@ struct VolumesList: Verb {
     var trash = false
 
     @Argument(
-        help: ArgumentHelp("List only this volume, or the volumes of this app, service or replica.", valueName: "name"),
+        help: ArgumentHelp(
+            "List only this volume, or the volumes of this app, service or replica. (default: this directory's project, or all)",
+            valueName: "name"
+        ),
         completion: NameCompletion.volumes
     )
     var names: [String] = []
 
     func run() async throws {
-        let names = try await resolver(project).volumes(names, for: .read)
+        let names =
+            try await names.isEmpty || scope.allApps
+            ? listed(names, in: scope) : resolver(scope.project).volumes(names, for: .read)
         let request = VolumeListRequest.with {
             $0.names = names
             $0.measure = size

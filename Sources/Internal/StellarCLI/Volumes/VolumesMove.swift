@@ -91,7 +91,7 @@ struct VolumeTransferPrinter {
     /// Whether the cursor is at the end of a byte count.
     private var isCounting = false
 
-    private init(console: Console) { self.console = console }
+    init(console: Console) { self.console = console }
 
     /// Runs a copy or move, and waits for it to finish.
     static func run(
@@ -109,26 +109,29 @@ struct VolumeTransferPrinter {
         defer { printer.eraseCount() }
         var outcome: VolumeOutcome?
         try await call(request) { response in
-            if response.hasOutcome { outcome = response.outcome } else { printer.print(response) }
+            guard !response.hasOutcome else { return outcome = response.outcome }
+            printer.print(response.step, of: response.volume, bytes: response.bytes)
         }
-        guard let outcome else { throw Failure("the daemon did not report a result (see: sctl volumes list)") }
+        guard let outcome else {
+            throw Failure("the daemon did not report a result (see: \(Remedy("volumes", "list", name)))")
+        }
         return outcome
     }
 
-    private mutating func print(_ response: VolumeCopyResponse) {
+    mutating func print(_ step: String, of volume: String, bytes: UInt64) {
         eraseCount()
-        let size = HumanSize.format(response.bytes)
-        if current != [response.step, response.volume] {
-            current = [response.step, response.volume]
+        let size = HumanSize.format(bytes)
+        if current != [step, volume] {
+            current = [step, volume]
             let line =
-                switch response.volumeStep {
+                switch VolumeStep(rawValue: step) {
                 case .pulling: "pulling images"
-                case .copying: "\(response.volume): copying"
+                case .copying: "\(volume): copying"
                 case .stopping: "stopping replicas"
-                case .finishing: "\(response.volume): sending the last changes"
-                case .copied: "\(response.volume): copied \(size)"
+                case .finishing: "\(volume): sending the last changes"
+                case .copied: "\(volume): copied \(size)"
                 case .starting: "starting replicas"
-                case nil: response.step
+                case nil: step
                 }
             console.note(line.singleLine)
         } else if console.terminalSize() != nil {
@@ -137,7 +140,7 @@ struct VolumeTransferPrinter {
         }
     }
 
-    private mutating func eraseCount() {
+    mutating func eraseCount() {
         if isCounting { console.writeError("\r\u{1B}[K") }
         isCounting = false
     }

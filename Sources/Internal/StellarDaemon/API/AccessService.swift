@@ -10,8 +10,7 @@ import SwiftProtobuf
 
 /// Implements the gRPC service `stellar.services.access.v1.Access`.
 struct AccessService: Sendable {
-    /// nil in an open cluster.
-    var parts: AccessParts?
+    var parts: AccessParts
     var cluster: ClusterOperations
     var cache: LiveAppCache
     var publicAddress: String
@@ -24,30 +23,19 @@ struct AccessService: Sendable {
         )
     }
 
-    private func secured() throws -> AccessParts {
-        guard let parts else {
-            throw StellarError(
-                .unimplemented,
-                "this cluster is not secured, so it has no access control"
-            )
-        }
-        return parts
-    }
-
     private var admissionMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Access.authority) { (_: Google_Protobuf_Empty, _) in
                 var response = AccessAuthorityResponse()
-                response.certificate = try secured().identity.authority.certificate
-                response.cluster = try secured().identity.own.cluster
+                response.certificate = try parts.identity.authority.certificate
+                response.cluster = parts.identity.own.cluster
                 return response
             },
             .bidirectional(StellarMethods.Access.join) {
                 (requests: Admissions.Requests, responses: Admissions.Responses, call) in
-                try await secured().admissions.join(requests, responses, call.caller)
+                try await parts.admissions.join(requests, responses, call.caller)
             },
             .unary(StellarMethods.Access.status) { (_: Google_Protobuf_Empty, _) in
-                guard let parts else { return AccessStatusResponse() }
                 var response = AccessStatusResponse()
                 response.cluster = parts.identity.own.cluster
                 if let end = parts.records.windowEnd(now: WallClock.now()) { response.windowEnd.seconds = end }
@@ -63,16 +51,16 @@ struct AccessService: Sendable {
             .unary(StellarMethods.Access.admit) { (request: AccessAdmitRequest, _) in try await admit(request) },
             .unary(StellarMethods.Access.changeWindow) { (request: AccessChangeWindowRequest, _) in
                 let length = request.length.duration.components.seconds
-                guard length > 0 else { return try await secured().records.closeWindow() }
-                try await secured().records.openWindow(.manual, length: length, now: WallClock.now())
+                guard length > 0 else { return try await parts.records.closeWindow() }
+                try await parts.records.openWindow(.manual, length: length, now: WallClock.now())
             },
             .unary(StellarMethods.Access.createToken) { (request: AccessCreateTokenRequest, caller) in
-                var response = try await secured().tokens.create(request, by: caller.name)
-                if !request.hasLogin { response.joinFlags = await cluster.joinFlags() }
+                var response = try await parts.tokens.create(request, by: caller.name)
+                response.joinFlags = await cluster.joinFlags()
                 return response
             },
             .unary(StellarMethods.Access.revokeToken) { (request: AccessRevokeTokenRequest, _) in
-                try await secured().tokens.revoke(request.id)
+                try await parts.tokens.revoke(request.id)
             },
         ]
     }
@@ -80,21 +68,16 @@ struct AccessService: Sendable {
     private var credentialMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Access.grant) { (request: AccessGrantRequest, caller) in
-                try await withAddresses(secured().credentials.grant(request, by: caller.name))
-            },
-            .unary(StellarMethods.Access.login) { (request: AccessLoginRequest, caller) in
-                try await withAddresses(secured().admissions.login(token: request.token, caller))
+                try await withAddresses(parts.credentials.grant(request, by: caller.name))
             },
             .unary(StellarMethods.Access.credentials) { (_: Google_Protobuf_Empty, _) in
-                let parts = try secured()
                 let all = parts.records.allCredentials() + parts.credentials.bearerTokens.credentials
                 return AccessCredentialsResponse.with { $0.credentials = all }
             },
             .unary(StellarMethods.Access.revoke) { (request: AccessRevokeRequest, _) in
-                try await secured().credentials.revoke(request.name)
+                try await parts.credentials.revoke(request.name)
             },
             .unary(StellarMethods.Access.removeNode) { (request: AccessRemoveNodeRequest, _) in
-                let parts = try secured()
                 try await parts.credentials.removeNode(
                     request.name,
                     isKnown: cluster.nodes().contains { $0.id == request.name }
@@ -107,13 +90,20 @@ struct AccessService: Sendable {
                 }
             },
             .unary(StellarMethods.Access.changeGossipKey) { (_: Google_Protobuf_Empty, _) in
-                try await secured().gossipKeys.change()
+                try await parts.gossipKeys.change()
             },
-            .unary(StellarMethods.Access.changeAuthority) { (_: Google_Protobuf_Empty, _) in
-                try await secured().rotation.run()
-                try await secured().credentials.bearerTokens.revoke { _ in true }
+            .unary(StellarMethods.Access.changeAuthority) { (_: Google_Protobuf_Empty, caller) in
+                guard caller.identity?.role != .node else {
+                    throw StellarError(
+                        .failedPrecondition,
+                        "a rotation would close this connection, which uses a node's certificate; "
+                            + "run \(Remedy("cluster", "rotate")) without --addr"
+                    )
+                }
+                try await parts.rotation.run()
+                try await parts.credentials.bearerTokens.revoke { _ in true }
                 // Gossip carries writes of the store, too.
-                try await secured().gossipKeys.change()
+                try await parts.gossipKeys.change()
                 // Last, because the proxy's CA is stored under the gossip key.
                 try await SharedCertificates.replaceAuthority(in: cluster.store)
             },
@@ -137,7 +127,7 @@ struct AccessService: Sendable {
     private func listing(includesSSH: Bool) async -> AccessAddressesResponse {
         var response = ClientAddresses(store: cache.store, nodes: await cluster.nodes())
             .listing(apps: cache.current.apps.values.map(\.app), publicAddress: publicAddress, includesSSH: includesSSH)
-        response.cluster = parts?.identity.own.cluster ?? ""
+        response.cluster = parts.identity.own.cluster
         return response
     }
 
@@ -151,7 +141,6 @@ struct AccessService: Sendable {
 
     /// Asks all nodes, because a joining node waits only at the node that it contacted.
     private func admit(_ request: AccessAdmitRequest) async throws {
-        let parts = try secured()
         let shares = await cluster.everywhere {
             try parts.admissions.admit(request.name, code: request.code)
         } there: {

@@ -37,14 +37,6 @@ extension ApplicationListResponse: AppListing {
     mutating func limit(to caller: Caller) { applications.removeAll { !caller.covers(name: $0.name) } }
 }
 
-extension ClusterContainersResponse: AppListing {
-    mutating func limit(to caller: Caller) { containers.removeAll { !caller.covers(name: $0.container.id) } }
-}
-
-extension RuntimeContainersResponse: AppListing {
-    mutating func limit(to caller: Caller) { containers.removeAll { !caller.covers(name: $0.id) } }
-}
-
 extension ReplicaUsageResponse: AppListing {
     mutating func limit(to caller: Caller) { replicas.removeAll { !caller.covers(name: $0.replica) } }
 }

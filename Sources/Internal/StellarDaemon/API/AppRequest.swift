@@ -19,7 +19,6 @@ extension ApplicationCreateRequest: AppRequest {}
 extension ApplicationDeleteRequest: AppRequest {}
 extension ApplicationRestartRequest: AppRequest {}
 extension ApplicationRollbackRequest: AppRequest {}
-extension ApplicationRolloutRequest: AppRequest {}
 extension ApplicationScaleRequest: AppRequest {}
 extension ApplicationStartRequest: AppRequest {}
 extension ApplicationStopRequest: AppRequest {}
@@ -37,7 +36,6 @@ extension VolumeSeedStart: AppRequest {}
 extension VolumeIngestStart: AppRequest {}
 extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationGetRequest: AppRequest { var names: [String] { [name] } }
-extension RuntimeContainerRequest: AppRequest { var names: [String] { [id] } }
 extension NameserverAskRequest: AppRequest { var names: [String] { [app] } }
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
@@ -52,7 +50,12 @@ extension ImagesPushStart: AppRequest {
 }
 
 extension ApplicationPlanRequest: AppRequest {
-    var names: [String] { [hasCreate ? create.name : hasScale ? scale.name : delete.name] }
+    var names: [String] {
+        [
+            hasCreate ? create.name : nil, hasScale ? scale.name : nil, hasDelete ? delete.name : nil,
+            hasRollback ? rollback.name : nil,
+        ].compactMap(\.self)
+    }
 }
 
 extension RPCServerCall {
@@ -61,15 +64,13 @@ extension RPCServerCall {
         typealias Methods = StellarMethods
         return [
             // These describe nodes, or the caller's own login.
-            Methods.Application.info, Methods.Cluster.info, Methods.Node.info, Methods.Nameserver.info,
-            Methods.Network.info,
-            Methods.Proxy.info, Methods.Health.info, Methods.Datastore.info, Methods.Version.version,
+            Methods.Version.version,
             Methods.Images.platforms,
-            Methods.Cluster.nodes, Methods.Cluster.peers, Methods.Cluster.roundTrips, Methods.Cluster.converge,
-            Methods.Network.getSubnet, Methods.Network.subnets, Methods.Network.routes, Methods.Network.overview,
+            Methods.Cluster.nodes, Methods.Cluster.peers, Methods.Cluster.roundTrips,
+            Methods.Network.getSubnet, Methods.Network.overview,
             Methods.Access.authority, Methods.Access.addresses, Methods.Dashboard.createLink,
             // These return an `AppListing`.
-            Methods.Application.list, Methods.Cluster.containers, Methods.Node.containers, Methods.Images.list,
+            Methods.Application.list, Methods.Images.list,
             Methods.Volumes.list, Methods.Replicas.usage, Methods.Network.ports, Methods.Monitor.risks,
             Methods.Monitor.alerts,
             Methods.Cluster.health, Methods.Health.health, Methods.Cluster.status,

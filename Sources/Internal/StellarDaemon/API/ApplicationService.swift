@@ -14,37 +14,17 @@ struct ApplicationService: Sendable {
     var view: AppsView
     var images: ImageKeeper
     var proxy: ProxyService
-    /// nil in an open cluster.
-    var identity: NodeIdentity?
+    var identity: NodeIdentity
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
-    var permissions = Permissions()
+    var permissions: Permissions
 
     var service: RPCService {
-        RPCService(name: StellarMethods.Application.serviceName, methods: originalMethods + streams + inspections)
+        RPCService(name: StellarMethods.Application.serviceName, methods: listings + streams + inspections)
     }
 
-    /// The methods that the original Go implementation of Stellar also has, kept compatible with its clients.
-    private var originalMethods: [RPCMethodHandler] {
+    private var listings: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Application.info) { (_: ApplicationInfoRequest, _) in
-                var response = ApplicationInfoResponse()
-                response.id = StellarMethods.Application.packageName
-                return response
-            },
-            .unary(StellarMethods.Application.create, checkedBy: permissions) {
-                (request: ApplicationCreateRequest, _) in
-                // Clients of the original give up after a few seconds, so do not wait for readiness.
-                try await create(request, waitsUntilReady: false, note: { _ in }, { _ in })
-            }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
-            .unary(StellarMethods.Application.delete, checkedBy: permissions) {
-                (request: ApplicationDeleteRequest, _) in
-                try await apps.commands.run(.delete(request.name)) { _ in }
-            },
-            .unary(StellarMethods.Application.restart, checkedBy: permissions) {
-                (request: ApplicationRestartRequest, _) in
-                try await apps.restarts.restart(request.name) { _ in }
-            },
             .unary(StellarMethods.Application.list) { (_: ApplicationListRequest, caller) in
                 var response = ApplicationListResponse()
                 let all = await view.applications()
@@ -70,63 +50,38 @@ struct ApplicationService: Sendable {
                 // A change that keeps the images, such as `node remove --gone --move-apps`, is not a deploy.
                 let deployed = request.keepImages ? nil : request.name
                 try await respond(writer, to: call, warnsOfProblems: true, deploying: deployed) {
-                    try await create(request, waitsUntilReady: true, note: note, $0)
+                    try await create(request, by: $0, note: note, $1)
                 }
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .serverStreaming(StellarMethods.Application.scaleStream) {
                 (request: ApplicationScaleRequest, writer, call) in
                 let replicas = Int(clamping: request.replicas)
                 try await respond(writer, to: call, warnsOfProblems: true) {
-                    try await apps.commands.run(.scale(request.name, replicas: replicas), $0)
+                    try await apps.commands.run(.scale(request.name, replicas: replicas), by: $0, $1)
                 }
             },
             .serverStreaming(StellarMethods.Application.stopStream) {
                 (request: ApplicationStopRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.commands.run(.stop(request.name), $0) }
+                try await respond(writer, to: call) { try await apps.commands.run(.stop(request.name), by: $0, $1) }
             },
             .serverStreaming(StellarMethods.Application.startStream) {
                 (request: ApplicationStartRequest, writer, call) in
                 try await respond(writer, to: call, warnsOfProblems: true) {
-                    try await apps.commands.run(.start(request.name), $0)
+                    try await apps.commands.run(.start(request.name), by: $0, $1)
                 }
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.commands.run(.delete(request.name), $0) }
+                try await respond(writer, to: call) { try await apps.commands.run(.delete(request.name), by: $0, $1) }
             },
             .serverStreaming(StellarMethods.Application.restartStream) {
                 (request: ApplicationRestartRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.restarts.restart(request.name, $0) }
-            },
-            .serverStreaming(StellarMethods.Application.rolloutStream) {
-                (request: ApplicationRolloutRequest, writer, call) in
-                let change: AppCommand.RolloutChange
-                switch request.change {
-                case .pause: change = .pause
-                case .resume: change = .resume
-                case .undo: change = .undo
-                case .UNRECOGNIZED(let number):
-                    throw RPCError(
-                        .invalidArgument,
-                        "invalid rollout change \(number): use 0 (pause), 1 (resume) or 2 (undo)"
-                    )
-                }
-                try await respond(writer, to: call) { try await apps.commands.run(.rollout(request.name, change), $0) }
+                try await respond(writer, to: call) { try await apps.restarts.restart(request.name, $1) }
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
                 try await respond(writer, to: call, deploying: request.name) {
-                    if request.version.isEmpty, let undo = await apps.commands.undoCommand(for: request.name) {
-                        try await apps.commands.run(undo, allowsEmptyVolumes: request.allowEmptyVolumes, $0)
-                        return
-                    }
-                    let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
-                    try await apps.commands.run(
-                        command,
-                        allowsEmptyVolumes: request.allowEmptyVolumes,
-                        watchesStartup: true,
-                        $0
-                    )
+                    try await apps.commands.run(apps.change(for: request, by: $0), $1)
                 }
             },
         ]
@@ -135,8 +90,8 @@ struct ApplicationService: Sendable {
     private var inspections: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Application.plan, checkedBy: permissions) {
-                (request: ApplicationPlanRequest, _) in
-                try await apps.plan(request)
+                (request: ApplicationPlanRequest, _, requester) in
+                try await apps.plan(request, by: requester)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
@@ -175,26 +130,15 @@ struct ApplicationService: Sendable {
     /// - Parameter note: receives hints, and a message for each way in which the deploy differs from the request.
     private func create(
         _ request: ApplicationCreateRequest,
-        waitsUntilReady: Bool,
+        by requester: Requester,
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
-        let command = try await apps.deployCommand(for: request, note: note)
-        try await apps.commands.run(
-            command,
-            files: request.uploadedFiles(),
-            secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: identity?.secretSeed),
-            pulls: request.imagePulls,
-            allowsEmptyVolumes: request.allowEmptyVolumes,
-            expectedVersion: request.requiredVersion,
-            backsUp: request.backsUp,
-            commit: request.gitCommit(),
-            waitsUntilReady: waitsUntilReady,
-            watchesStartup: request.watchStartup,
-            progress
-        )
-        guard let deployed = apps.context.cache.current.apps[command.app] else { return }
-        for text in command.notes(given: deployed) + deployed.imageVolumeNotes + deployed.bindMountNotes {
+        var change = try await apps.change(for: request, by: requester, note: note)
+        change.secrets.clusterKey = try identity.secretSeed
+        try await apps.commands.run(change, progress)
+        guard let deployed = apps.context.cache.current.apps[change.command.app] else { return }
+        for text in deployed.imageVolumeNotes + deployed.bindMountNotes {
             try await note(text)
         }
     }
@@ -207,18 +151,17 @@ struct ApplicationService: Sendable {
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
-        _ command: @escaping @Sendable (@escaping ProgressHandler) async throws -> Void
+        _ command: @escaping @Sendable (Requester, @escaping ProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
         let before = Array(apps.context.cache.current.apps.values)
         var outcome = DeployOutcome(app: app ?? "")
         do {
-            try await permissions.acting(for: call) {
-                try await ProgressRelay.run(command) { event in
-                    outcome.add(event)
-                    if event.finding == nil { try await writer.send(event.message(own: node)) }
-                    if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
-                }
+            let requester = try permissions.requester(of: call)
+            try await ProgressRelay.run({ try await command(requester, $0) }) { event in
+                outcome.add(event)
+                if event.finding == nil { try await writer.send(event.message(own: node)) }
+                if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
             }
         } catch {
             // A command that was refused has no result.

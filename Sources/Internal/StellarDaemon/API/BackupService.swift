@@ -24,14 +24,13 @@ struct BackupService: Sendable {
                     try await withStatus { try await setUp(request, for: call) }
                 },
                 .unary(StellarMethods.Backups.list) { (_: Google_Protobuf_Empty, _) in try await backups.list() },
-                coordinated(StellarMethods.Backups.run) { (request: BackupRunRequest, report) in
-                    try await backups.backUp(request, report: report)
+                coordinated(StellarMethods.Backups.run) { (request: BackupRunRequest, requester, report) in
+                    try await backups.backUp(request, by: requester, report: report)
                 },
-                coordinated(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, report) in
-                    try await backups.verify(report: report)
+                coordinated(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, requester, report) in
+                    try await backups.verify(by: requester, report: report)
                 },
                 coordinated(StellarMethods.Backups.restore, backups.restore),
-                coordinated(StellarMethods.Backups.applyRestore, backups.restore),
                 local(StellarMethods.Backups.planRestore, backups.planRestore),
                 .unary(StellarMethods.Backups.reinstate) { (request: BackupReinstateRequest, _) in
                     try await backups.retirement.reinstate(request.node)
@@ -43,8 +42,11 @@ struct BackupService: Sendable {
 
     var peerService: RPCService {
         let perform = RPCMethodHandler.serverStreaming(StellarMethods.PeerBackups.perform) {
-            (task: PeerBackupTask, writer: RPCResponseWriter<PeerBackupTaskEvent>, _) in
-            let result = try await ProgressRelay.run({ try await backups.context.perform(task, report: $0) }) { event in
+            (task: PeerBackupTask, writer: RPCResponseWriter<PeerBackupTaskEvent>, call) in
+            let requester = try permissions.requester(of: call)
+            let result = try await ProgressRelay.run({
+                try await backups.context.perform(task, by: requester, report: $0)
+            }) { event in
                 try await writer.send(.with { $0.progress = event })
             }
             try await writer.send(.with { $0.result = result })
@@ -54,52 +56,51 @@ struct BackupService: Sendable {
 
     private func setUp(_ request: BackupSetupRequest, for call: RPCServerCall) async throws -> BackupSetupResponse {
         try call.accept(request)
-        return try await permissions.acting(for: call) {
-            if let other = try await activeNode(for: call) { return try await other.backups.setup(request) }
-            return try await backups.setUp(request)
-        }
+        let requester = try permissions.requester(of: call)
+        if let other = try await activeNode(for: call, by: requester) { return try await other.backups.setup(request) }
+        return try await backups.setUp(request)
     }
 
     /// The node to forward a call to; nil for this one. A call is forwarded only once, because nodes can disagree.
-    private func activeNode(for call: RPCServerCall) async throws -> APIClient? {
+    private func activeNode(for call: RPCServerCall, by requester: Requester) async throws -> APIClient? {
         guard call.metadata[Self.forwardedHeader] == nil else { return nil }
         let node = await backups.activeNode()
         guard node != cluster.own.id else { return nil }
-        var client = try await cluster.client(of: node)
+        var client = try await cluster.client(of: node, for: requester)
         client.options.metadata[Self.forwardedHeader] = "1"
         return client
     }
 
     private func local<Request: Message>(
         _ method: RPCMethod,
-        _ body: @escaping @Sendable (Request, @escaping BackupReporter) async throws -> Void
+        _ body: @escaping @Sendable (Request, Requester, @escaping BackupReporter) async throws -> Void
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
-            try await permissions.acting(for: call) {
-                try await ProgressRelay.run({ try await body(request, $0) }) { try await writer.send($0) }
-            }
+            let requester = try permissions.requester(of: call)
+            try await ProgressRelay.run({ try await body(request, requester, $0) }) { try await writer.send($0) }
         }
     }
 
     private func coordinated<Request: Message>(
         _ method: RPCMethod,
-        _ body: @escaping @Sendable (Request, @escaping BackupReporter) async throws -> Void
+        _ body: @escaping @Sendable (Request, Requester, @escaping BackupReporter) async throws -> Void
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
-            try await permissions.acting(for: call) {
-                guard let other = try await activeNode(for: call) else {
-                    return try await ProgressRelay.run({ try await body(request, $0) }) { try await writer.send($0) }
+            let requester = try permissions.requester(of: call)
+            guard let other = try await activeNode(for: call, by: requester) else {
+                return try await ProgressRelay.run({ try await body(request, requester, $0) }) {
+                    try await writer.send($0)
                 }
-                try await other.rpc.withCall(
-                    method,
-                    sending: Request.self,
-                    returning: BackupEvent.self,
-                    options: other.options
-                ) { relayed in
-                    try await relayed.send(request)
-                    relayed.finishSending()
-                    for try await event in relayed.responses { try await writer.send(event) }
-                }
+            }
+            try await other.rpc.withCall(
+                method,
+                sending: Request.self,
+                returning: BackupEvent.self,
+                options: other.options
+            ) { relayed in
+                try await relayed.send(request)
+                relayed.finishSending()
+                for try await event in relayed.responses { try await writer.send(event) }
             }
         }
     }

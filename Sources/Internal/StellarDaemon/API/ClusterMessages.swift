@@ -46,23 +46,6 @@ extension ClusterRoundTrip {
     }
 }
 
-extension ClusterConvergence {
-    init(_ convergence: StoreConvergence) {
-        self.init()
-        node = convergence.node
-        let known: ConvergenceState
-        switch convergence.state {
-        case .reached: known = .reached
-        case .behind(let stamp):
-            known = .behind
-            reason = stamp == nil ? "the node has not reported its sync status" : "the node is still catching up"
-        case .dead: (known, reason) = (.dead, "the node is down and will get the change when it is back")
-        case .unreachable(let why): (known, reason) = (.unreachable, why)
-        }
-        state = known.rawValue
-    }
-}
-
 extension JoinAddress {
     /// - Parameter now: The current time in seconds since 1970.
     func message(nodes: [NodeView], now: Int64) -> ClusterPeer {

@@ -1,10 +1,10 @@
 import StellarAPI
+import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
-import StellarRuntime
 import StellarState
 import StellarSystem
 import SwiftProtobuf
@@ -16,8 +16,6 @@ import SwiftProtobuf
 struct ClusterService: Sendable {
     var cluster: ClusterOperations
     var health: HealthService
-    var runtime: ContainerRuntime
-    var permissions = Permissions()
     /// The source of the volumes' health; nil reports only the nodes.
     var cache: LiveAppCache?
     var tunnels: NodeTunnels?
@@ -28,18 +26,13 @@ struct ClusterService: Sendable {
     var service: RPCService {
         RPCService(
             name: StellarMethods.Cluster.serviceName,
-            methods: nodeMethods + [containers, images] + membershipMethods + storeMethods
+            methods: nodeMethods + membershipMethods + storeMethods
                 + quarantineMethods + others
         )
     }
 
     private var nodeMethods: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Cluster.info) { (_: ClusterInfoRequest, _) in
-                var response = ClusterInfoResponse()
-                response.id = StellarMethods.Cluster.packageName
-                return response
-            },
             .unary(StellarMethods.Cluster.nodes) { (_: ClusterNodesRequest, _) in
                 var response = ClusterNodesResponse()
                 let relays = await tunnels?.relays ?? [:]
@@ -78,7 +71,7 @@ struct ClusterService: Sendable {
                         let now = cluster.clock.unixSeconds
                         response.backups = backups.summary(now: now)
                         if let problem = backups.problem(now: now) {
-                            response.problems.append("\(problem) See: sctl backups list")
+                            response.problems.append("\(problem) See: \(Remedy("backups", "list"))")
                         }
                     }
                 }
@@ -100,61 +93,6 @@ struct ClusterService: Sendable {
             message.apiPort = UInt32(addresses.apiPort)
         }
         return message
-    }
-
-    private var containers: RPCMethodHandler {
-        .unary(StellarMethods.Cluster.containers) { (request: ClusterContainersRequest, caller) in
-            let shares = await cluster.everywhere {
-                try await runtime.containers(filters: request.filters).map(RuntimeContainer.init)
-            } there: {
-                try await $0.containers(filters: request.filters)
-            }
-            var response = ClusterContainersResponse()
-            response.missing = try Self.missing(shares)
-            for share in shares {
-                response.containers += permissions.shown(share.value ?? [], to: caller).map { container in
-                    var item = ClusterContainer()
-                    item.container = container
-                    item.node.id = share.node.id
-                    item.node.address = share.node.address
-                    return item
-                }
-            }
-            return response
-        }
-    }
-
-    private var images: RPCMethodHandler {
-        .unary(StellarMethods.Cluster.images) { (_: ClusterImagesRequest, _) in
-            let shares = await cluster.everywhere {
-                try await runtime.images().map(RuntimeImage.init)
-            } there: {
-                try await $0.images()
-            }
-            var response = ClusterImagesResponse()
-            response.missing = try Self.missing(shares)
-            // List each image once, even if several nodes have it.
-            var seen: Set<[String]> = []
-            response.images = shares.flatMap { $0.value ?? [] }.filter { seen.insert([$0.id, $0.digest]).inserted }
-            return response
-        }
-    }
-
-    /// Returns the nodes that are missing from the results, each with the reason.
-    ///
-    /// - Throws: This node's error, if no node returned a result.
-    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
-        if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
-            throw failure
-        }
-        let dead = shares.map(\.node).filter { $0.status == .dead }
-        let failed = shares.compactMap { share in
-            share.failure.map { failure in
-                let isSilent = failure.code == .deadlineExceeded && !share.node.isSelf
-                return isSilent ? share.observed : share.node.without(failure.message)
-            }
-        }
-        return (dead + failed).map { $0.message(now: WallClock.now()) }
     }
 
     private var membershipMethods: [RPCMethodHandler] {
@@ -196,10 +134,9 @@ struct ClusterService: Sendable {
                 response.nodes = await cluster.status(now: WallClock.now())
                 return response
             },
-            .unary(StellarMethods.Cluster.converge) { (request: ClusterConvergeRequest, _) in
-                let limit = request.hasLimit ? max(request.limit.duration, .zero) : ClusterOperations.convergeLimit
+            .unary(StellarMethods.Cluster.converge) { (_: ClusterConvergeRequest, _) in
                 var response = ClusterConvergeResponse()
-                response.nodes = await cluster.converge(limit: limit).map(ClusterConvergence.init)
+                response.nodes = await cluster.converge(limit: ClusterOperations.convergeLimit)
                 return response
             },
         ]

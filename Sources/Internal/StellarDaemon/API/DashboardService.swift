@@ -24,9 +24,9 @@ struct DashboardService: Sendable {
             name: StellarMethods.Dashboard.serviceName,
             methods: [
                 .unary(StellarMethods.Dashboard.createLink, checkedBy: permissions) {
-                    (request: DashboardCreateLinkRequest, caller) in
+                    (request: DashboardCreateLinkRequest, caller, requester) in
                     let code = try await tokens.createLink(
-                        for: .current,
+                        for: requester,
                         caller: caller,
                         needsTunnel: !request.published
                     )

@@ -16,7 +16,6 @@ struct HealthService: Sendable {
     var problems: @Sendable () async -> [String]
     /// Returns one line for each condition that is probably unintended but does not make the node unhealthy.
     var warnings: @Sendable () async -> [String] = { [] }
-    /// nil in an open cluster.
     var admissions: Admissions?
     /// The directory whose file system's size is reported.
     var dataDirectory = "/"
@@ -30,16 +29,11 @@ struct HealthService: Sendable {
         RPCService(
             name: StellarMethods.Health.serviceName,
             methods: [
-                .unary(StellarMethods.Health.info) { (_: HealthInfoRequest, _) in
-                    var response = HealthInfoResponse()
-                    response.id = StellarMethods.Health.packageName
-                    return response
-                },
                 .unary(StellarMethods.Health.health) { (_: Google_Protobuf_Empty, _) in
                     var response = HealthHealthResponse()
                     response.health = await health()
                     return response
-                },
+                }
             ]
         )
     }

@@ -17,6 +17,7 @@ struct ImageService: Sendable {
     private static let maximumLogins = 100
 
     var keeper: ImageKeeper
+    var backend: ContainerdBackend
     var permissions: Permissions
 
     private var exchange: ImageExchange { keeper.exchange }
@@ -33,13 +34,13 @@ struct ImageService: Sendable {
                     let start = try await iterator.next()?.start ?? ImagesPushStart()
                     call.subject = start.name
                     let push = ImagePush(keeper: keeper, requests: requests, responses: responses)
-                    try await permissions.acting(for: call) { try await push.run(start) }
+                    try await push.run(start, by: permissions.requester(of: call))
                 },
-                .unary(Methods.versions, checkedBy: permissions) { (start: ImagesPushStart, _) in
-                    try await exchange.versions(for: start)
+                .unary(Methods.versions, checkedBy: permissions) { (start: ImagesPushStart, _, requester) in
+                    try await exchange.versions(for: start, by: requester)
                 },
-                .unary(Methods.lookUp, checkedBy: permissions) { (start: ImagesPushStart, _) in try await lookUp(start)
-                },
+                .unary(Methods.lookUp) { (start: ImagesPushStart, _) in try await lookUp(start) },
+                .serverStreaming(Methods.pull) { request, writer, _ in try await pull(request, writer) },
                 .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
                     ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }
                 },
@@ -79,6 +80,41 @@ struct ImageService: Sendable {
         return response
     }
 
+    private func pull(_ request: ImagesPullRequest, _ writer: RPCResponseWriter<ImagesPullProgress>) async throws {
+        let image: String
+        do {
+            image = try StellarCore.ImageReference.parse(request.image).description
+        } catch {
+            throw RPCError(.invalidArgument, "image: \(error)")
+        }
+        let snapshotter = request.snapshotter.isEmpty ? Service.defaultSnapshotter : request.snapshotter
+        try await ProgressRelay.run({ try await backend.pull(image, snapshotter: snapshotter, progress: $0) }) { step in
+            var message = ImagesPullProgress()
+            message.ref = step.layer.isEmpty ? image : step.layer
+            message.status = step.status.rawValue
+            message.offset = step.offset
+            message.total = step.total
+            try await writer.send(message)
+        }
+    }
+
+    /// Returns the nodes that are missing from the results, each with the reason.
+    ///
+    /// - Throws: This node's error, if no node returned a result.
+    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
+        if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
+            throw failure
+        }
+        let dead = shares.map(\.node).filter { $0.status == .dead }
+        let failed = shares.compactMap { share in
+            share.failure.map { failure in
+                let isSilent = failure.code == .deadlineExceeded && !share.node.isSelf
+                return isSilent ? share.observed : share.node.without(failure.message)
+            }
+        }
+        return (dead + failed).map { $0.message(now: WallClock.now()) }
+    }
+
     private func list() async throws -> ImagesListResponse {
         let results = await cluster.everywhere {
             try await exchange.runtime.images().map(RuntimeImage.init)
@@ -107,7 +143,7 @@ struct ImageService: Sendable {
         }
         let usage = keeper.usage()
         var response = ImagesListResponse()
-        response.missing = try ClusterService.missing(results)
+        response.missing = try Self.missing(results)
         response.images = rows.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { key, row in
             var row = row
             row.name = key[0]
@@ -140,7 +176,7 @@ struct ImageService: Sendable {
             throw StellarError(.failedPrecondition, "cannot remove \(image) from \([refusal].firstFailure() ?? "")")
         }
         guard !tags.isEmpty || found.contains(where: { $0.value?.isEmpty == false }) else {
-            throw StellarError(.notFound, "image \(image) not found; use a name from sctl images list")
+            throw StellarError(.notFound, "image \(image) not found; use a name from \(Remedy("images", "list"))")
         }
         try await store.writeAndReplicate(tags.keys.map { Tables.pushedImages.delete($0.description) })
         request.dryRun = false
@@ -184,8 +220,8 @@ struct ImageService: Sendable {
             throw StellarError(
                 .alreadyExists,
                 "the cluster is already logged in to \(scope.name) as \(quoted(existing.user)). "
-                    + "To add an account, give the path of its images: sctl registry login \(scope.name)/PATH. "
-                    + "To replace the account, first run: sctl registry logout \(scope.name)"
+                    + "To add an account, give the path of its images: \(Remedy("registry", "login", "\(scope.name)/PATH")). "
+                    + "To replace the account, first run: \(Remedy("registry", "logout", scope.name))"
             )
         }
         guard Set(store.keys(in: Tables.registryLogins) + [scope.name]).count <= Self.maximumLogins else {
@@ -204,7 +240,7 @@ struct ImageService: Sendable {
     private func logout(_ registry: String) async throws {
         let name = try LoginScope(registry).name
         guard store.contains(name, in: Tables.registryLogins) else {
-            throw StellarError(.notFound, "the cluster is not logged in to \(name); see sctl registry list")
+            throw StellarError(.notFound, "the cluster is not logged in to \(name); see \(Remedy("registry", "list"))")
         }
         try await store.writeAndReplicate([Tables.registryLogins.delete(name)])
     }
@@ -248,5 +284,15 @@ struct PeerImagesService: Sendable {
                 },
             ]
         )
+    }
+}
+
+extension RuntimeImage {
+    init(_ info: ImageInfo) {
+        self.init()
+        id = ImageReference(info.name)?.unpinned.description ?? info.name
+        digest = info.digest
+        size = info.size
+        if let created = info.created { createdAt = Google_Protobuf_Timestamp(date: created) }
     }
 }

@@ -34,16 +34,15 @@ struct JobService: Sendable {
                     (request: JobsStartRequest, call: RPCServerCall) async throws -> JobsRun in
                     do {
                         try call.accept(request)
-                        return try await permissions.acting(for: call) {
-                            try await start(request, isForwarded: call.metadata[Self.forwardedHeader] != nil)
-                        }
+                        let isForwarded = call.metadata[Self.forwardedHeader] != nil
+                        return try await start(request, by: permissions.requester(of: call), isForwarded: isForwarded)
                     } catch {
                         throw RPCError(of: error)
                     }
                 },
                 .serverStreaming(StellarMethods.Jobs.logs) {
                     (request: JobsLogsRequest, writer: RPCResponseWriter<JobsLogsResponse>, call) in
-                    try await permissions.acting(for: call) { try await logs(request) { try await writer.send($0) } }
+                    try await logs(request, for: permissions.requester(of: call)) { try await writer.send($0) }
                 },
             ]
         )
@@ -65,22 +64,23 @@ struct JobService: Sendable {
         let selection = try Self.selection(name)
         let found = try messages(of: selection)
         guard !found.isEmpty || selection.service == nil else {
-            throw StellarError(.notFound, "\(name) is not a job (see: sctl jobs list)")
+            throw StellarError(.notFound, "\(name) is not a job (see: \(Remedy("jobs", "list")))")
         }
         return found
     }
 
-    private func start(_ request: JobsStartRequest, isForwarded: Bool) async throws -> JobsRun {
+    private func start(_ request: JobsStartRequest, by requester: Requester, isForwarded: Bool) async throws -> JobsRun
+    {
         let selection = try Self.selection(request.name)
-        try Requester.current.checkAccess(toExisting: await apps.commands.latest(selection.app))
+        try requester.checkAccess(toExisting: await apps.commands.latest(selection.app))
         let (replica, node) = try jobs(of: selection.app).jobToStart(in: selection)
         if node == cluster.own.id || isForwarded { return JobsRun(try await agent.startJob(replica)) }
-        var client = try await cluster.client(of: node)
+        var client = try await cluster.client(of: node, for: requester)
         client.options.metadata[Self.forwardedHeader] = "1"
         return try await client.jobs.start(request)
     }
 
-    private func logs(_ request: JobsLogsRequest, to send: RunLog.Send) async throws {
+    private func logs(_ request: JobsLogsRequest, for requester: Requester, to send: RunLog.Send) async throws {
         let selection = try Self.selection(request.name)
         guard request.node.utf8.count <= Self.maximumNameBytes else {
             throw StellarError(.invalidArgument, "the node name is too long")
@@ -93,15 +93,17 @@ struct JobService: Sendable {
         } catch {
             // The record of a run that has just started may not have reached this node yet.
             guard let node, node != cluster.own.id else { throw error }
-            return try await cluster.client(of: node).jobs.logs(request, send)
+            return try await cluster.client(of: node, for: requester).jobs.logs(request, send)
         }
-        guard run.node == cluster.own.id else { return try await relayLogs(of: run, follows: request.follow, to: send) }
+        guard run.node == cluster.own.id else {
+            return try await relayLogs(of: run, follows: request.follow, for: requester, to: send)
+        }
         var log = RunLog(of: run, files: files)
         try await log.read(follows: request.follow, store: agent.store, clock: cluster.clock, to: send)
     }
 
     /// Gets a run's output from its node, or sends the stored last lines if that node is unreachable.
-    private func relayLogs(of run: JobRun, follows: Bool, to send: RunLog.Send) async throws {
+    private func relayLogs(of run: JobRun, follows: Bool, for requester: Requester, to send: RunLog.Send) async throws {
         var request = JobsLogsRequest()
         request.name = "\(run.replica.app).\(run.replica.service)"
         request.run = UInt32(clamping: run.number)
@@ -109,7 +111,7 @@ struct JobService: Sendable {
         request.follow = follows
         var hasResponded = false
         do {
-            try await cluster.client(of: run.node).jobs.logs(request) { response in
+            try await cluster.client(of: run.node, for: requester).jobs.logs(request) { response in
                 hasResponded = true
                 try await send(response)
             }

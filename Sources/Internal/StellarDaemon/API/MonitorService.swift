@@ -15,13 +15,15 @@ struct MonitorService: Sendable {
     var cache: LiveAppCache
     var health: HealthService
     var containers: ReplicaMeter
+    var permissions: Permissions
 
     var service: RPCService {
         RPCService(
             name: StellarMethods.Monitor.serviceName,
             methods: [
-                .unary(StellarMethods.Monitor.metrics) { (request: MonitorMetricsRequest, _) in
-                    try await metrics(of: request.node)
+                .unary(StellarMethods.Monitor.metrics, checkedBy: permissions) {
+                    (request: MonitorMetricsRequest, _, requester) in
+                    try await metrics(of: request.node, for: requester)
                 },
                 .unary(StellarMethods.Monitor.history) { (request: MonitorHistoryRequest, _) in
                     try await history(request)
@@ -50,9 +52,9 @@ struct MonitorService: Sendable {
         )
     }
 
-    private func metrics(of node: String) async throws -> MonitorMetricsResponse {
+    private func metrics(of node: String, for requester: Requester) async throws -> MonitorMetricsResponse {
         guard node.isEmpty || node == cluster.own.id else {
-            return try await cluster.client(of: node).monitor.metrics(MonitorMetricsRequest())
+            return try await cluster.client(of: node, for: requester).monitor.metrics(MonitorMetricsRequest())
         }
         var metrics = MetricsText()
         metrics.add(host: await health.health(.problems))

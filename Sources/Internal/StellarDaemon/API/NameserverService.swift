@@ -18,22 +18,15 @@ struct NameserverService: Sendable {
         RPCService(
             name: StellarMethods.Nameserver.serviceName,
             methods: [
-                .unary(StellarMethods.Nameserver.info) { (_: NameserverInfoRequest, _) in
-                    var response = NameserverInfoResponse()
-                    response.id = StellarMethods.Nameserver.packageName
-                    return response
-                },
-                .unary(StellarMethods.Nameserver.list) { (request: NameserverListRequest, _) in
+                .unary(StellarMethods.Nameserver.list) { (_: NameserverListRequest, _) in
                     var response = NameserverListResponse()
                     response.records = directory.records().map(NameserverRecord.init)
-                    if request.typed { response.records = response.records.map(\.typed) }
                     return response
                 },
                 .unary(StellarMethods.Nameserver.lookup) { (request: NameserverLookupRequest, _) in
                     var response = NameserverLookupResponse()
                     response.name = request.query
                     response.records = directory.records(of: request.query).map(NameserverRecord.init)
-                    if request.typed { response.records = response.records.map(\.typed) }
                     return response
                 },
                 .unary(StellarMethods.Nameserver.ask) { (request: NameserverAskRequest, _) in

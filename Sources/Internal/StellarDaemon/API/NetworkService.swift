@@ -7,8 +7,7 @@ import StellarRPC
 import StellarState
 import SwiftProtobuf
 
-/// Implements the gRPC service `stellar.services.network.v1.Network`, which manages subnets, IP addresses and routes.
-/// Its main client is `stellar-cni-ipam`.
+/// Implements the gRPC service `stellar.services.network.v1.Network`.
 struct NetworkService: Sendable {
     var addresses: IPAllocator
     var network: NodeNetwork
@@ -17,23 +16,13 @@ struct NetworkService: Sendable {
     var service: RPCService {
         RPCService(
             name: StellarMethods.Network.serviceName,
-            methods: subnetMethods + addressMethods + routeMethods + [portMethod]
+            methods: addressMethods + [overviewMethod, portMethod]
         )
     }
 
-    private var subnetMethods: [RPCMethodHandler] {
+    /// The methods that `stellar-cni-ipam` calls.
+    private var addressMethods: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Network.info) { (_: NetworkInfoRequest, _) in
-                var response = NetworkInfoResponse()
-                response.id = StellarMethods.Network.packageName
-                return response
-            },
-            .unary(StellarMethods.Network.allocateSubnet) { (request: NetworkAllocateSubnetRequest, _) in
-                var response = NetworkAllocateSubnetResponse()
-                response.subnetCidr = try await network.subnet(of: request.node).description
-                response.node = request.node
-                return response
-            },
             .unary(StellarMethods.Network.getSubnet) { (request: NetworkGetSubnetRequest, _) in
                 var response = NetworkGetSubnetResponse()
                 guard let subnet = await network.knownSubnet(of: request.node) else {
@@ -42,31 +31,6 @@ struct NetworkService: Sendable {
                 response.subnetCidr = subnet.description
                 return response
             },
-            .unary(StellarMethods.Network.deallocateSubnet) { (_: NetworkDeallocateSubnetRequest, _) in
-                throw RPCError(
-                    .unimplemented,
-                    "subnets cannot be deallocated directly; to release the subnet of a node that is gone for good, "
-                        + "run: sctl node remove --gone NODE"
-                )
-            },
-            .unary(StellarMethods.Network.configure) { (_: NetworkConfigureRequest, _) in
-                throw RPCError(.unimplemented, "set Subnet in the daemon's configuration instead")
-            },
-            .unary(StellarMethods.Network.subnets) { (_: Google_Protobuf_Empty, _) in
-                var response = NetworkSubnetsResponse()
-                response.subnets = await network.allSubnets().map { subnet in
-                    var item = NetworkSubnet()
-                    item.cidr = subnet.description
-                    item.gateway = subnet.gateway?.description ?? ""
-                    return item
-                }
-                return response
-            },
-        ]
-    }
-
-    private var addressMethods: [RPCMethodHandler] {
-        [
             .unary(StellarMethods.Network.allocateIP) { (request: NetworkAllocateIPRequest, _) in
                 try ContainerNetwork.checkID(request.id)
                 let allocated = try await addresses.allocate([request.id], node: request.node)
@@ -86,32 +50,10 @@ struct NetworkService: Sendable {
         ]
     }
 
-    private var routeMethods: [RPCMethodHandler] {
-        [
-            .unary(StellarMethods.Network.addRoute) { (request: NetworkAddRouteRequest, _) in
-                let subnet = try Self.subnet(request.cidr)
-                guard let target = IPv4Address(request.target) else {
-                    throw RPCError(.invalidArgument, "target \"\(request.target)\" is not an IPv4 address")
-                }
-                try await network.addRoute(AddedRoute(destination: subnet, target: target))
-            },
-            .unary(StellarMethods.Network.deleteRoute) { (request: NetworkDeleteRouteRequest, _) in
-                try await network.deleteRoute(try Self.subnet(request.cidr))
-            },
-            .unary(StellarMethods.Network.routes) { (_: Google_Protobuf_Empty, _) in
-                var response = NetworkRoutesResponse()
-                response.routes = await network.routes().map { route in
-                    var item = NetworkRoute()
-                    item.cidr = route.destination.description
-                    item.target = route.target.description
-                    return item
-                }
-                return response
-            },
-            .unary(StellarMethods.Network.overview) { (_: NetworkOverviewRequest, _) in
-                await network.overview().message()
-            },
-        ]
+    private var overviewMethod: RPCMethodHandler {
+        .unary(StellarMethods.Network.overview) { (_: NetworkOverviewRequest, _) in
+            await network.overview().message()
+        }
     }
 
     private var portMethod: RPCMethodHandler {
@@ -138,14 +80,6 @@ struct NetworkService: Sendable {
                 }
             }
             return response
-        }
-    }
-
-    private static func subnet(_ text: String) throws -> IPv4Subnet {
-        do {
-            return try IPv4Subnet.parse(text)
-        } catch {
-            throw RPCError(.invalidArgument, "cidr: \(error)")
         }
     }
 }

@@ -30,7 +30,6 @@ struct PeerNodeService: Sendable {
     var history: NodeMeter?
     var hostPaths: HostPathRecords?
     var volumes: VolumeOperations?
-    /// nil in an open cluster.
     var admissions: Admissions?
     var rotation: AuthorityRotation?
 
@@ -46,11 +45,6 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.health) { (request: PeerNodeHealthRequest, _) in
                 var response = PeerNodeHealthResponse()
                 response.health = await health.health(request.detail)
-                return response
-            },
-            .unary(StellarMethods.PeerNode.containers) { (request: PeerNodeContainersRequest, _) in
-                var response = PeerNodeContainersResponse()
-                response.containers = try await runtime.containers(filters: request.filters).map(RuntimeContainer.init)
                 return response
             },
             .unary(StellarMethods.PeerNode.drain) { (request: PeerNodeDrainRequest, _) in await drain(request) },
@@ -138,16 +132,10 @@ struct PeerNodeService: Sendable {
                 try await cluster.checkAddress(request, of: caller)
             },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
-                guard let rotation else {
-                    throw StellarError(.failedPrecondition, "this node has no CA because it is not secured")
-                }
-                try await rotation.apply(request)
+                try await rotation?.apply(request)
             },
             .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
-                guard let admissions else {
-                    throw StellarError(.notFound, "this node is not secured, so it cannot admit nodes")
-                }
-                try admissions.admit(request.name, code: request.code)
+                try admissions?.admit(request.name, code: request.code)
             },
         ]
     }

@@ -30,7 +30,7 @@ struct PeerVolumesService: Sendable {
             name: StellarMethods.PeerVolumes.serviceName,
             methods: [
                 .serverStreaming(StellarMethods.PeerVolumes.perform) { (request: PeerVolumeRequest, writer, call) in
-                    try await permissions.acting(for: call) { try await perform(request, writer) }
+                    try await perform(request, by: permissions.requester(of: call), writer)
                 },
                 .unary(StellarMethods.PeerVolumes.snapshot) { (transfer: PeerVolumeTransfer, _) in
                     var response = PeerVolumeSnapshotResponse()
@@ -46,13 +46,18 @@ struct PeerVolumesService: Sendable {
         )
     }
 
-    private func perform(_ message: PeerVolumeRequest, _ writer: RPCResponseWriter<PeerVolumeEvent>) async throws {
+    private func perform(
+        _ message: PeerVolumeRequest,
+        by requester: Requester,
+        _ writer: RPCResponseWriter<PeerVolumeEvent>
+    ) async throws {
         guard message.json.count <= Self.maximumRequestBytes, let request = VolumeRequest(Array(message.json)) else {
             throw RPCError(.invalidArgument, "invalid volume request")
         }
         var outcome = PeerVolumeOutcome()
         do {
-            let entries = try await ProgressRelay.run({ try await perform(request, progress: $0) }) { progress in
+            let entries = try await ProgressRelay.run({ try await perform(request, by: requester, progress: $0) }) {
+                progress in
                 try await writer.send(.with { $0.progress = Data(progress.encoded) })
             }
             outcome.entries = entries.map { PeerAppRecord($0) }
@@ -66,11 +71,14 @@ struct PeerVolumesService: Sendable {
 
     private func perform(
         _ request: VolumeRequest,
+        by requester: Requester,
         progress: @escaping VolumeProgressHandler
     ) async throws -> [StoreEntry] {
-        guard [.delete, .purge].contains(request.action) else { return try await node.perform(request, progress) }
-        return try await reserve.use(isLimited: !Requester.current.apps.isEmpty) {
-            try await node.perform(request, progress)
+        guard [.delete, .purge].contains(request.action) else {
+            return try await node.perform(request, by: requester, progress)
+        }
+        return try await reserve.use(isLimited: !requester.apps.isEmpty) {
+            try await node.perform(request, by: requester, progress)
         }
     }
 

@@ -25,14 +25,6 @@ struct ProxyService: Sendable {
         RPCService(
             name: StellarMethods.Proxy.serviceName,
             methods: [
-                .unary(StellarMethods.Proxy.info) { (_: ProxyInfoRequest, _) in
-                    var response = ProxyInfoResponse()
-                    response.id = StellarMethods.Proxy.packageName
-                    return response
-                },
-                .unary(StellarMethods.Proxy.reload) { (_: ProxyReloadRequest, _) in
-                    try await proxy.reload()
-                },
                 .unary(StellarMethods.Proxy.backends) { (_: ProxyBackendRequest, caller) in
                     var response = ProxyBackendResponse()
                     response.backends = await backends(for: caller)
@@ -116,7 +108,7 @@ struct ProxyService: Sendable {
         if !request.app.isEmpty, await !proxy.routes.apps.contains(request.app) {
             throw RPCError(
                 .notFound,
-                "the proxy serves no app named \"\(request.app.prefix(64))\"; see: sctl proxy list --status"
+                "the proxy serves no app named \"\(request.app.prefix(64))\"; see: \(Remedy("proxy", "list", "--status"))"
             )
         }
         let log = AccessLog(directory: proxy.process.logDirectory)

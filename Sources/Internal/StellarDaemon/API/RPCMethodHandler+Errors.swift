@@ -1,6 +1,7 @@
 import StellarPeers
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 
 extension RPCMethodHandler {
@@ -26,30 +27,29 @@ extension RPCMethodHandler {
         }
     }
 
-    /// Creates a unary handler that runs with ``Requester/current`` set to its client.
+    /// Creates a unary handler that also gets the client that it acts for.
     static func unary<Request: Message, Response: Message>(
         _ method: RPCMethod,
         checkedBy permissions: Permissions,
-        _ body: @escaping @Sendable (Request, Caller) async throws -> Response
+        _ body: @escaping @Sendable (Request, Caller, Requester) async throws -> Response
     ) -> RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
             try await withStatus {
                 try call.accept(request)
-                return try await permissions.acting(for: call) {
-                    call.caller.visiblePart(of: try await body(request, call.caller))
-                }
+                let requester = try permissions.requester(of: call)
+                return call.caller.visiblePart(of: try await body(request, call.caller, requester))
             }
         }
     }
 
-    /// Creates a unary handler that runs with ``Requester/current`` set to its client and responds with `Empty`.
+    /// Creates a unary handler that also gets the client that it acts for, and responds with `Empty`.
     static func unary<Request: Message>(
         _ method: RPCMethod,
         checkedBy permissions: Permissions,
-        _ body: @escaping @Sendable (Request, Caller) async throws -> Void
+        _ body: @escaping @Sendable (Request, Caller, Requester) async throws -> Void
     ) -> RPCMethodHandler {
-        unary(method, checkedBy: permissions) { (request: Request, caller: Caller) -> Google_Protobuf_Empty in
-            try await body(request, caller)
+        unary(method, checkedBy: permissions) { (request: Request, caller, requester) -> Google_Protobuf_Empty in
+            try await body(request, caller, requester)
             return Google_Protobuf_Empty()
         }
     }

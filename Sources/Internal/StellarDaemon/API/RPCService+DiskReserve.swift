@@ -7,15 +7,12 @@ import StellarSystem
 extension RPCService {
     /// The methods that free disk space.
     private static let methodsThatFreeSpace: Set<RPCMethod> = [
-        StellarMethods.Application.delete,
         StellarMethods.Application.deleteStream,
         StellarMethods.Application.stopStream,
         StellarMethods.Images.delete,
         StellarMethods.Images.prune,
         StellarMethods.Volumes.delete,
         StellarMethods.Volumes.purge,
-        StellarMethods.Node.deleteContainer,
-        StellarMethods.Node.deleteImage,
     ]
 
     /// Lets the methods that free disk space use the reserve.

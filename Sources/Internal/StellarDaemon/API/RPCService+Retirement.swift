@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarBackup
 import StellarCore
 import StellarPeers
 import StellarRPC
@@ -10,25 +11,35 @@ extension RPCService {
         // These rescue the data that the node has taken since.
         StellarMethods.Backups.run, StellarMethods.Backups.verify,
         // Containers cannot restart without these.
-        StellarMethods.Network.allocateIP, StellarMethods.Network.releaseIP, StellarMethods.Node.setupContainerNetwork,
+        StellarMethods.Network.allocateIP, StellarMethods.Network.releaseIP,
     ])
 
-    /// Whether a node that was replaced or removed refuses a method.
+    /// The reads that a replaced or removed node refuses too. It sees the rest of its cluster as down, so its answers would be
+    /// out of date, and the recovery that they recommend would lose the cluster's newer writes.
+    private static let readsOfAppState: Set<RPCMethod> = [
+        StellarMethods.Application.list, StellarMethods.Application.get, StellarMethods.Application.history,
+        StellarMethods.Application.why, StellarMethods.Volumes.list, StellarMethods.Jobs.list,
+        StellarMethods.Secrets.list, StellarMethods.Backups.planRestore,
+    ]
+
+    /// Whether a method makes a change that a replaced or removed node refuses.
     static func isChange(_ method: RPCMethod) -> Bool {
         [.role(.deploy), .role(.admin)].contains(MethodAccess.needed(for: method))
             && !methodsOfReplacedNodes.contains(method)
     }
 
-    /// Runs `check` before each change that a client asks for.
-    func checkingChanges(with check: @escaping @Sendable () async throws -> Void) -> RPCService {
-        @Sendable func admit(_ call: RPCServerCall) async throws {
-            // Another node either keeps the apps running, or relays a request that it has checked.
-            guard call.caller.identity?.role != .node else { return }
-            try await withStatus { try await check() }
-        }
+    /// Refuses changes and ``readsOfAppState`` to clients once this node knows that it was replaced or removed.
+    func refusingIfRetired(by retirement: RetirementWatch?) -> RPCService {
+        guard let retirement else { return self }
         let handlers = methods.map { handler -> RPCMethodHandler in
-            guard Self.isChange(RPCMethod(name, handler.name)) else { return handler }
-            return handler.preceded(by: admit)
+            let method = RPCMethod(name, handler.name)
+            let isChange = Self.isChange(method)
+            guard isChange || Self.readsOfAppState.contains(method) else { return handler }
+            return handler.preceded { call in
+                // Another node either keeps the apps running, or relays a request that it has checked.
+                guard !call.caller.isDaemon(metadata: call.metadata) else { return }
+                try await withStatus { try await retirement.checkIsInService(beforeChange: isChange) }
+            }
         }
         return RPCService(name: name, methods: handlers, authorizer: authorizer)
     }

@@ -30,11 +30,11 @@ struct ReplicaService: Sendable {
                 },
                 .bidirectional(StellarMethods.Replicas.exec) {
                     (requests: ReplicaCommands.Requests, responses: ReplicaCommands.Responses, call) in
-                    try await permissions.acting(for: call) { try await commands.run(requests, responses, call) }
+                    try await commands.run(requests, responses, call, by: permissions.requester(of: call))
                 },
                 .bidirectional(StellarMethods.Replicas.forward) {
                     (requests: ReplicaConnections.Requests, responses: ReplicaConnections.Responses, call) in
-                    try await permissions.acting(for: call) { try await connections.run(requests, responses, call) }
+                    try await connections.run(requests, responses, call, by: permissions.requester(of: call))
                 },
             ]
         )

@@ -20,7 +20,7 @@ struct SecretService: Sendable {
             name: StellarMethods.Secrets.serviceName,
             methods: [
                 .serverStreaming(StellarMethods.Secrets.set) { (request: SecretsSetRequest, writer, call) in
-                    try await applications.respond(writer, to: call) { try await set(request, $0) }
+                    try await applications.respond(writer, to: call) { try await set(request, by: $0, $1) }
                 },
                 .unary(StellarMethods.Secrets.list) { (request: SecretsListRequest, caller) in
                     var response = SecretsListResponse()
@@ -28,15 +28,19 @@ struct SecretService: Sendable {
                     return response
                 },
                 .unary(StellarMethods.Secrets.delete, checkedBy: applications.permissions) {
-                    (request: SecretsDeleteRequest, _) in
+                    (request: SecretsDeleteRequest, _, requester) in
                     let (app, name) = try Self.parse(request.name)
-                    try await apps.secrets.delete(name, of: app)
+                    try await apps.secrets.delete(name, of: app, by: requester)
                 },
             ]
         )
     }
 
-    private func set(_ request: SecretsSetRequest, _ progress: @escaping ProgressHandler) async throws {
+    private func set(
+        _ request: SecretsSetRequest,
+        by requester: Requester,
+        _ progress: @escaping ProgressHandler
+    ) async throws {
         let (app, name) = try Self.parse(request.name)
         guard request.generate == request.value.isEmpty else {
             throw AppError(.invalidArgument, "provide a value or ask for a generated one, but not both")
@@ -44,8 +48,9 @@ struct SecretService: Sendable {
         var random = RandomSource.system
         let value = request.generate ? Array(AppSecrets.text(random.bytes(32)).utf8) : Array(request.value)
         let replaces = request.replace || !request.generate
-        guard let command = try await apps.secrets.set(name, of: app, to: value, replaces: replaces) else { return }
-        try await apps.commands.run(command, progress)
+        guard let command = try await apps.secrets.set(name, of: app, to: value, replaces: replaces, by: requester)
+        else { return }
+        try await apps.commands.run(command, by: requester, progress)
     }
 
     private func list(_ app: String, for caller: Caller) throws -> [SecretsSecret] {

@@ -16,7 +16,6 @@ extension ApplicationDeleteRequest: SubjectRequest { var subject: String { name 
 extension ApplicationRebalanceRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationRestartRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationRollbackRequest: SubjectRequest { var subject: String { name } }
-extension ApplicationRolloutRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationScaleRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationStartRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationStopRequest: SubjectRequest { var subject: String { name } }
@@ -28,22 +27,15 @@ extension ClusterScheduleRequest: SubjectRequest {
     var subject: String { change == .none ? "" : "\(node): \(change)" }
 }
 extension DashboardPublishRequest: SubjectRequest { var subject: String { host } }
-extension DatastoreDeleteRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
-extension DatastoreSetRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
 extension ImagesDeleteRequest: SubjectRequest { var subject: String { name } }
 extension ImagesLoginRequest: SubjectRequest { var subject: String { registry } }
 extension ImagesLogoutRequest: SubjectRequest { var subject: String { registry } }
+extension ImagesPullRequest: SubjectRequest { var subject: String { image } }
 extension JobsStartRequest: SubjectRequest { var subject: String { name } }
 extension MonitorReceiverRequest: SubjectRequest { var subject: String { name } }
 extension NameserverCreateRequest: SubjectRequest { var subject: String { name } }
 extension NameserverDeleteRequest: SubjectRequest { var subject: String { name } }
-extension NetworkAddRouteRequest: SubjectRequest { var subject: String { cidr } }
-extension NetworkDeleteRouteRequest: SubjectRequest { var subject: String { cidr } }
 extension ProxySetCertificateRequest: SubjectRequest { var subject: String { host } }
-extension RuntimeDeleteContainerRequest: SubjectRequest { var subject: String { id } }
-extension RuntimeDeleteImageRequest: SubjectRequest { var subject: String { id } }
-extension RuntimePullImageRequest: SubjectRequest { var subject: String { image } }
-extension RuntimeRestartContainerRequest: SubjectRequest { var subject: String { id } }
 extension SecretsDeleteRequest: SubjectRequest { var subject: String { name } }
 extension SecretsSetRequest: SubjectRequest { var subject: String { name } }
 extension VolumeBackupRequest: SubjectRequest { var subject: String { name } }

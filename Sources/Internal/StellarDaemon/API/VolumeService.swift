@@ -20,16 +20,14 @@ struct VolumeService: Sendable {
     var volumes: VolumeOperations
     var permissions: Permissions
 
-    private var commands: VolumeCommands { volumes.apps.volumes }
-
     var service: RPCService { RPCService(name: Methods.serviceName, methods: changes + transfers + dataMethods) }
 
     private var changes: [RPCMethodHandler] {
         [
-            change(Methods.create) { (request: VolumeCreateRequest) in
+            change(Methods.create) { (request: VolumeCreateRequest, commands) in
                 VolumeOutcome(try await commands.create(request.name, on: request.node.nonEmpty))
             },
-            change(Methods.delete) { (request: VolumeDeleteRequest) in
+            change(Methods.delete) { (request: VolumeDeleteRequest, commands) in
                 let outcomes = try await commands.delete(request.name, on: request.node.nonEmpty)
                 return .with {
                     $0.volumes = [request.name]
@@ -37,7 +35,7 @@ struct VolumeService: Sendable {
                     $0.notes = outcomes.flatMap(\.notes)
                 }
             },
-            change(Methods.purge) { (request: VolumePurgeRequest) in
+            change(Methods.purge) { (request: VolumePurgeRequest, commands) in
                 var outcome = VolumeOutcome()
                 outcome.volumes = [request.name]
                 outcome.nodes = try await commands.purge(
@@ -48,7 +46,7 @@ struct VolumeService: Sendable {
                 )
                 return outcome
             },
-            change(Methods.undelete) { (request: VolumeUndeleteRequest) in
+            change(Methods.undelete) { (request: VolumeUndeleteRequest, commands) in
                 VolumeOutcome(
                     try await commands.undelete(
                         request.name,
@@ -57,15 +55,15 @@ struct VolumeService: Sendable {
                     )
                 )
             },
-            change(Methods.rename) { (request: VolumeRenameRequest) in
+            change(Methods.rename) { (request: VolumeRenameRequest, commands) in
                 VolumeOutcome(try await commands.rename(request.name, to: request.newName))
             },
-            change(Methods.promote) { (request: VolumeReplaceRequest) in
+            change(Methods.promote) { (request: VolumeReplaceRequest, commands) in
                 VolumeOutcome(
                     try await commands.promote(request.name, on: request.node.nonEmpty, isConfirmed: request.confirmed)
                 )
             },
-            change(Methods.reset) { (request: VolumeReplaceRequest) in
+            change(Methods.reset) { (request: VolumeReplaceRequest, commands) in
                 VolumeOutcome(
                     try await commands.reset(request.name, on: request.node.nonEmpty, isConfirmed: request.confirmed)
                 )
@@ -75,14 +73,19 @@ struct VolumeService: Sendable {
 
     private var transfers: [RPCMethodHandler] {
         [
-            transfer(Methods.copy) { request, progress in
+            transfer(Methods.copy) { request, commands, progress in
                 guard !request.node.isEmpty else {
                     throw AppError(.invalidArgument, "specify the node to copy the volume to")
                 }
                 return try await commands.copy(request.name, to: request.node, progress)
             },
-            transfer(Methods.move) {
-                try await commands.move($0.name, to: $0.node.nonEmpty, isConfirmed: $0.confirmed, $1)
+            transfer(Methods.move) { request, commands, progress in
+                try await commands.move(
+                    request.name,
+                    to: request.node.nonEmpty,
+                    isConfirmed: request.confirmed,
+                    progress
+                )
             },
         ]
     }
@@ -95,7 +98,7 @@ struct VolumeService: Sendable {
             },
             .serverStreaming(Methods.backup) { (request: VolumeBackupRequest, writer, call) in
                 try Self.checkSize(of: request)
-                try await permissions.acting(for: call) { try await volumes.backup(request, to: writer) }
+                try await volumes.backup(request, to: writer, by: permissions.requester(of: call))
             },
             upload(Methods.restore, start: { $0.start }, volumes.restore),
             upload(Methods.seed, start: { $0.start }, volumes.seed),
@@ -107,7 +110,9 @@ struct VolumeService: Sendable {
     private func upload<Request: Message, Response: Message, Start: Message & VolumeMessage>(
         _ method: RPCMethod,
         start: @escaping @Sendable (Request) -> Start,
-        _ body: @escaping @Sendable (Start, RPCRequests<Request>, RPCResponseWriter<Response>) async throws -> Void
+        _ body:
+            @escaping @Sendable (Start, RPCRequests<Request>, RPCResponseWriter<Response>, Requester) async throws ->
+            Void
     ) -> RPCMethodHandler {
         .bidirectional(method) { (requests: RPCRequests<Request>, writer: RPCResponseWriter<Response>, call) in
             var iterator = requests.makeAsyncIterator()
@@ -116,36 +121,36 @@ struct VolumeService: Sendable {
             }
             try call.accept(start)
             try Self.checkSize(of: start)
-            try await permissions.acting(for: call) { try await body(start, requests, writer) }
+            try await body(start, requests, writer, permissions.requester(of: call))
         }
     }
 
     private func change<Request: Message & VolumeMessage>(
         _ method: RPCMethod,
-        _ body: @escaping @Sendable (Request) async throws -> VolumeOutcome
+        _ body: @escaping @Sendable (Request, VolumeCommands) async throws -> VolumeOutcome
     ) -> RPCMethodHandler {
-        .unary(method, checkedBy: permissions) { (request: Request, _) -> VolumeOutcome in
+        .unary(method, checkedBy: permissions) { (request: Request, _, requester) -> VolumeOutcome in
             try Self.checkSize(of: request)
-            return try await body(request)
+            return try await body(request, volumes.apps.volumes(for: requester))
         }
     }
 
     private func transfer(
         _ method: RPCMethod,
         _ body:
-            @escaping @Sendable (VolumeCopyRequest, @escaping VolumeProgressHandler) async throws ->
+            @escaping @Sendable (VolumeCopyRequest, VolumeCommands, @escaping VolumeProgressHandler) async throws ->
             VolumeCommands.Outcome
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: VolumeCopyRequest, writer: RPCResponseWriter<VolumeCopyResponse>, call) in
             try Self.checkSize(of: request)
-            let outcome = try await permissions.acting(for: call) {
-                try await ProgressRelay.run({ try await body(request, $0) }) { (progress: VolumeProgress) in
-                    var response = VolumeCopyResponse()
-                    response.step = progress.step.rawValue
-                    response.volume = progress.volume?.description ?? ""
-                    response.bytes = progress.bytes
-                    try await writer.send(response)
-                }
+            let commands = volumes.apps.volumes(for: try permissions.requester(of: call))
+            let outcome = try await ProgressRelay.run({ try await body(request, commands, $0) }) {
+                (progress: VolumeProgress) in
+                var response = VolumeCopyResponse()
+                response.step = progress.step.rawValue
+                response.volume = progress.volume?.description ?? ""
+                response.bytes = progress.bytes
+                try await writer.send(response)
             }
             try await writer.send(.with { $0.outcome = VolumeOutcome(outcome) })
         }

@@ -16,6 +16,8 @@ struct AppExplainer {
 
     /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
     private static let recentRestart: Int64 = 60
+    /// For this many seconds, a deploy is mentioned beside a crash.
+    private static let recentDeploy: Int64 = 24 * 3600
     /// For this many seconds, an out-of-memory kill is reported, so that last night's alert can still be explained.
     private static let recentKill: Int64 = 24 * 3600
 
@@ -48,14 +50,10 @@ struct AppExplainer {
 
     /// Describes a pending command, which has been accepted but has not written its revision yet.
     private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
-        let node = picture.node(pending.node)
         let command = pending.command.summary(given: picture.cache.apps[selection.app])
         let start = "\(by(pending.write)) accepted a command (\(command)) at \(time(pending.write.time, now))"
-        let cancel = "To cancel it: sctl rm \(selection.app)."
+        let cancel = "To cancel it: \(Remedy("rm", selection.app))."
         let isNew = picture.cache.apps[selection.app] == nil
-        guard node.isAvailable else {
-            return "\(start) and will resume it when it is back: \(node.standing).\(isNew ? " \(cancel)" : "")"
-        }
         return isNew
             ? "\(start) and is pulling the images. \(cancel)"
             : "\(start) and is pulling the images or making a backup. The app is unchanged until that finishes. "
@@ -71,7 +69,7 @@ struct AppExplainer {
                 let name = "\(selection.app).\(service.name)"
                 return "\(name) has 0 replicas. To start it: \(desired.commandToStart(service.name))."
             }
-            guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty else { return nil }
+            guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty || selection.service == nil else { return nil }
             let volumeProblems = picture.volumeProblems(of: desired)
             let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
             let replicas = slots.flatMap { id, node -> [String] in
@@ -88,7 +86,9 @@ struct AppExplainer {
             let total = containers.isEmpty ? [] : [summary(containers)]
             let losses = AppHistory(of: selection.app, in: picture.store).lossWarnings(for: desired)
             let problems =
-                losses + stopped + refusedHosts() + rollout(desired) + undecodable + outOfMemoryKills(now: now)
+                serverErrors(desired, now: now) + crashesAfterDeploy(slots, desired, now: now) + losses + stopped
+                + refusedHosts()
+                + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
                 ? [total, problems, record(desired, now), networks(), placement(desired), replicas, going.map(removal)]
@@ -99,6 +99,45 @@ struct AppExplainer {
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         if isVerbose { lines += arrival(version, now) }
         return lines + going.map(removal)
+    }
+
+    private func serverErrors(_ desired: DesiredApp, now: Int64) -> [String] {
+        guard let errors = picture.serverErrors(of: desired.name) else { return [] }
+        let history = AppHistory(of: desired.name, in: picture.store)
+        let start = errors.failingSince ?? (errors.errors > errors.requests / 4 ? now : nil)
+        let deploy = start.flatMap { history.recentDeploy(of: desired, before: $0) }
+        let logs =
+            "To list them: \(Remedy("proxy", "logs", desired.name)). For the app's logs: \(Remedy("logs", desired.name))"
+        return ["\(errors.summary(of: desired.name)). \(logs)"] + [deploy].compactMap(\.self)
+    }
+
+    private func crashesAfterDeploy(
+        _ slots: [(slot: ContainerID, node: String)],
+        _ desired: DesiredApp,
+        now: Int64
+    ) -> [String] {
+        let isCrashing = slots.contains { id, node in
+            picture.status(id, on: node).map { hasCrashed($0, id, in: desired, now: now) } ?? false
+        }
+        guard isCrashing, picture.serverErrors(of: desired.name)?.failingSince == nil else { return [] }
+        let history = AppHistory(of: desired.name, in: picture.store)
+        guard let deployed = history.current(in: desired), let earlier = history.rollbackTarget(for: desired),
+            desired.hasSucceeded, deployed.time > now - Self.recentDeploy
+        else { return [] }
+        return [
+            "Version \(deployed.number) was deployed at \(time(deployed.time, now)). "
+                + "To go back to version \(earlier.id.number): \(Remedy("rollback", desired.name))"
+        ]
+    }
+
+    /// Whether a replica is being restarted after a crash, or has just been.
+    private func hasCrashed(_ status: ReplicaStatus, _ id: ContainerID, in desired: DesiredApp, now: Int64) -> Bool {
+        let isLooping = picture.store.get(desired.assignment[id] ?? "", from: Tables.crashLoops)?.contains("\(id)")
+        if isLooping == true { return true }
+        guard status.restarts > 0, desired.app.service(named: id.service).map(status.hasRecycled) != true else {
+            return false
+        }
+        return status.state == .known(.restarting) || status.startedAt > now - Self.recentRestart
     }
 
     private func outOfMemoryKills(now: Int64) -> [String] {
@@ -116,7 +155,7 @@ struct AppExplainer {
                 lines.append(
                     "\(name) ran out of memory on \(row.key) at \(time(kills.time, now)). The kernel has killed "
                         + "\(kills.total) of its processes so far. \(advice) "
-                        + "To see the usage: sctl top"
+                        + "To see the usage: \(Remedy("top"))"
                 )
             }
         }
@@ -136,18 +175,21 @@ struct AppExplainer {
         if desired.app.service(named: id.service)?.job != nil {
             return status.state != .known(.running) && status.state != .known(.stopped)
         }
-        return status.state != .known(.running) || !status.isServing
-            || status.restarts > 0 && status.startedAt > now - Self.recentRestart
+        if status.state == .known(.restarting), desired.app.service(named: id.service).map(status.hasRecycled) == true {
+            return false
+        }
+        return status.state != .known(.running) || !status.isHealthy || hasCrashed(status, id, in: desired, now: now)
     }
 
     /// The next step for a replica whose own process is the problem.
     private func remedy(for id: ContainerID, on node: String) -> [String] {
         guard picture.whyStateIsUnknown(on: node) == nil, let status = picture.status(id, on: node) else { return [] }
         switch status.state {
-        case .known(.failed) where status.isOver != true: return ["Fix the cause. \(node) keeps trying to start it."]
-        case .known(.failed), .known(.restarting): return ["Fix the cause and deploy again. Logs: sctl logs \(id)"]
-        case .known(.running): return ["Check its logs: sctl logs \(id)"]
-        case .known(.stopped): return ["To start it again: sctl restart \(id)"]
+        case .known(.failed) where !status.isOver: return ["Fix the cause. \(node) keeps trying to start it."]
+        case .known(.failed), .known(.restarting):
+            return ["Fix the cause and deploy again. Logs: \(Remedy("logs", id))"]
+        case .known(.running): return ["Check its logs: \(Remedy("logs", id))"]
+        case .known(.stopped): return ["To start it again: \(Remedy("restart", id))"]
         default: return []
         }
     }
@@ -159,13 +201,7 @@ struct AppExplainer {
         let lines = services.compactMap(desired.explainPlacement)
         let groups = Dictionary(grouping: picture.nodes.values, by: \.labels.group)
         guard groups.count > 1 else { return lines }
-        guard let group = desired.group else {
-            return [
-                "\(selection.app) may use the group main and the nodes that ran version 0.4.0, "
-                    + "until a deploy finds all of its replicas in one group."
-            ]
-                + lines
-        }
+        let group = desired.group
         let members = groups[group]?.map(\.id).sorted().joined(separator: ", ") ?? "no nodes"
         return ["\(selection.app) runs in the group \(group) (\(members))."] + lines
     }
@@ -189,7 +225,7 @@ struct AppExplainer {
             let exposure = isExposed ? " Its published ports and URLs can also be reached from other networks." : ""
             let list =
                 selection.service == nil && clients.count > 8
-                ? "\(clients.count) services. To list them: sctl why \(name) --verbose"
+                ? "\(clients.count) services. To list them: \(Remedy("why", name, "--verbose"))"
                 : clients.joined(separator: ", ")
             return
                 "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list).\(exposure)"
@@ -205,29 +241,30 @@ struct AppExplainer {
         }
     }
 
-    /// Describes the progress of the current rollout, and the reason for a rollback if there was one.
+    /// Describes the progress of the current rollout, and how the last one has failed.
     private func rollout(_ desired: DesiredApp) -> [String] {
         let name = selection.app
-        let back = desired.rollbackReason.isEmpty ? [] : ["\(name) was rolled back: \(desired.rollbackReason)."]
-        guard let rollout = desired.rollout else { return back }
-        let action = desired.rollbackReason.isEmpty ? "update" : "roll back"
+        var lines: [String] = []
+        if let failure = desired.failure, failure.ending == .rolledBack {
+            lines.append("\(name) was rolled back: \(failure.reason).")
+        }
+        if let stop = desired.release.stop {
+            lines.append("A deploy of \(name) has stopped: \(desired.describeStop(stop.failure)).")
+        }
+        guard let rollout = desired.rollout else { return lines }
+        guard !desired.isWaitingForNode(available: Array(picture.nodes.values).availableIDs) else {
+            let cancel = rollout.update?.isRollback == true ? "" : " To cancel it: \(Remedy("rollback", name))."
+            return lines + ["The rollout continues when a node is back.\(cancel)"]
+        }
+        let action = rollout.phase.failure?.ending == .rolledBack ? "roll back" : "update"
         let progress = rollout.slots.isEmpty ? "" : ", with \(count(rollout.slots.count)) left to \(action)"
-        guard rollout.state == .paused else {
-            let stages = rollout.stages.keys.sorted().map { service in
-                let status = desired.describeStage(of: service) { id in
-                    desired.assignment[id].flatMap { picture.status(id, on: $0) }
-                }
-                return "\(name).\(service) is \(status)."
+        let stages = rollout.stages.keys.sorted().map { service in
+            let status = desired.describeStage(of: service) { id in
+                desired.assignment[id].flatMap { picture.status(id, on: $0) }
             }
-            return back + ["A rollout is in progress\(progress)."] + stages
+            return "\(name).\(service) is \(status)."
         }
-        let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
-        guard rollout.absentServices.isEmpty else {
-            return back + [
-                "The rollout continues when a node is back\(reason). To cancel it: sctl rollback \(name)."
-            ]
-        }
-        return back + ["The rollout is paused\(progress)\(reason). \(desired.choicesWhilePaused)."]
+        return lines + ["A rollout is in progress\(progress)."] + stages
     }
 
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
@@ -255,6 +292,9 @@ struct AppExplainer {
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
         var lines = ["\(by(version)) accepted the latest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
+        for service in desired.release.app.services.map(\.name) where service == selection.service ?? service {
+            lines += desired.overrides(of: service, in: desired.release).compactMap { describe($0, of: service, now) }
+        }
         if version.origin == picture.own {
             let seen = picture.store.seen()
             let behind = picture.nodes.values.filter {
@@ -266,6 +306,18 @@ struct AppExplainer {
             }
         }
         return lines
+    }
+
+    private func describe(_ override: Override, of service: String, _ now: Int64) -> String? {
+        let action: String? =
+            switch override.change {
+            case .remove(_, 0): "removed"
+            case .scale(_, let count), .remove(_, let count): "scaled to \(count)"
+            case .stop: "stopped"
+            case .start, .secret: nil
+            }
+        let (author, seconds) = (override.author.map { " by \($0)" } ?? "", Int64(override.stamp.milliseconds / 1000))
+        return action.map { "\(selection.app).\(service) was \($0)\(author) at \(time(seconds, now))." }
     }
 
     private func arrival(_ version: AppVersion.Write, _ now: Int64) -> [String] {
@@ -302,7 +354,7 @@ struct AppExplainer {
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
         if let cause = picture.whyStateIsUnknown(on: name) {
             let last = status.map { " Last reported: \($0.summary)." } ?? ""
-            return ["The state of \(id) is unknown: \(cause).\(last) To see the cause: sctl cluster health"]
+            return ["The state of \(id) is unknown: \(cause).\(last) To see the cause: \(Remedy("cluster", "health"))"]
         }
         if let hold = desired.restore, desired.isHeld(id) {
             return ["\(id) on \(name) is waiting: \(hold.explanation)."]
@@ -319,8 +371,9 @@ struct AppExplainer {
         guard case .known(let state) = status.state else { return ["\(start): \(status.summary)."] }
         switch state {
         case .running where !isVerbose:
-            return status.isServing
-                ? ["\(start) has just restarted; restarted \(times(status.restarts)) so far."] : health(id, status)
+            guard status.isHealthy else { return health(id, status) }
+            let exit = status.exitStatus.map { " It last exited with status \($0)." } ?? ""
+            return ["\(start) has just restarted; restarted \(times(status.restarts)) so far.\(exit)"] + output(status)
         case .running:
             let address = status.address.map { ", at \($0)" } ?? ""
             let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
@@ -347,11 +400,16 @@ struct AppExplainer {
 
     private func health(_ id: ContainerID, _ status: ReplicaStatus) -> [String] {
         let reason = status.healthReason.map { ": \($0)" } ?? ""
+        let traffic =
+            status.isServing || status.endpoints.isEmpty
+            ? ""
+            : status.isAnswering
+                ? ", so it gets requests only while no replica is healthy" : ", so the proxy sends it no requests"
         switch status.health {
         case nil, .known(.healthy): return []
         case .known(.starting):
-            return ["\(id) has not passed its health check yet, so the proxy sends it no requests\(reason)."]
-        case .known(.unhealthy): return ["\(id) is unhealthy, so the proxy sends it no requests\(reason)."]
+            return ["\(id) has not passed its health check yet\(traffic)\(reason)."]
+        case .known(.unhealthy): return ["\(id) is unhealthy\(traffic)\(reason)."]
         case .unknown(let health): return ["\(id) is \(health)\(reason)."]
         }
     }
@@ -360,7 +418,7 @@ struct AppExplainer {
 
     private func output(_ status: ReplicaStatus) -> [String] {
         guard let lines = status.output, !lines.isEmpty else { return [] }
-        return ["Last output:"] + lines.map { "    \($0)" }
+        return ["Last output:"] + lines.map { "    \($0.withoutRemedies)" }
     }
 
     private func because(_ status: ReplicaStatus) -> String { status.reason.isEmpty ? "" : ": \(status.reason)" }
@@ -380,7 +438,8 @@ struct AppExplainer {
         let tie = leader.map { " It moves only together with \($0). For that replica:" } ?? ""
         let advice =
             switch node.status {
-            case .dead, .left, .unknown: "\(tie) \(outlook(desired.placed.service(of: leader ?? id), node))"
+            case .dead, .left, .unknown:
+                "\(tie) \(outlook(desired.placed.service(of: leader ?? id), of: id.app, on: node))"
             case .alive, .suspect, .unreachable: ""
             }
         return "\(id) \(absence(of: node)).\(last)\(advice)"
@@ -400,11 +459,12 @@ struct AppExplainer {
     }
 
     /// Explains whether and when a replica on a failed node will be rescheduled.
-    private func outlook(_ service: Service?, _ node: NodeView) -> String {
-        let forget = "If \(node.id) is gone for good, run: sctl node remove --gone --move-apps \(node.id)."
+    private func outlook(_ service: Service?, of app: String, on node: NodeView) -> String {
+        let forget =
+            "If \(node.id) is gone for good, run: \(Remedy("node", "remove", "--gone", "--move-apps", node.id))."
         guard let service else { return forget }
         guard service.volumes.isEmpty else {
-            return "It is not rescheduled, because it has volumes (see: sctl volumes list)."
+            return "It is not rescheduled, because it has volumes (see: \(Remedy("volumes", "list", app)))."
         }
         if service.reasonToStay == nil, service.staysInGroup, let group = picture.cache.apps[selection.app]?.group,
             !picture.nodes.values.contains(where: { $0.isAvailable && $0.labels.group == group })

@@ -18,6 +18,7 @@ extension SlotProgress {
         message.state = state.rawValue
         message.message = self.message
         message.log = log
+        message.restingState = restingState
         message.version = version?.rawValue ?? ""
         if let pull {
             message.layer = pull.layer
@@ -33,6 +34,7 @@ extension SlotProgress {
     init?(_ message: ApplicationCreateProgress) {
         guard let id = ContainerID(message.slot), let state = SlotState(rawValue: message.state) else { return nil }
         self.init(id: id, node: message.node, state: state, message: message.message, log: message.log)
+        restingState = message.restingState
         guard !message.layerStatus.isEmpty else { return }
         pull = PullStep(
             layer: message.layer,
@@ -115,7 +117,6 @@ extension AppOutcome {
         }
         if let superseded { message.superseded = superseded.message }
         message.statuses = statuses.map { PeerAppRecord($0) }
-        message.mountsContent = mountsContent
         message.imageVolumes = imageVolumes.mapValues { paths in .with { $0.paths = paths } }
         message.imagePlatforms = imagePlatforms.mapValues { platforms in .with { $0.platforms = platforms } }
         return message
@@ -135,7 +136,6 @@ extension AppOutcome {
         }
         self.init(failures: failures, statuses: message.statuses.map(\.entry))
         if message.hasSuperseded { superseded = AppVersion.Write(message.superseded) }
-        mountsContent = message.mountsContent
         imageVolumes = message.imageVolumes.mapValues { Array($0.paths.prefix(Volume.maximumPerImage)) }
         imagePlatforms = message.imagePlatforms.mapValues { Array($0.platforms.prefix(Self.maximumPlatforms)) }
     }

@@ -61,7 +61,7 @@ package struct AppsView: Sendable {
         return history.revisions.map { revision in
             .with { version in
                 version.number = UInt32(clamping: revision.number)
-                version.id = ids.id(for: revision.hash)
+                version.id = ids.id(for: revision.release.hash)
                 version.node = revision.node
                 version.command = revision.command
                 version.commit = revision.commit?.description ?? ""
@@ -69,11 +69,11 @@ package struct AppsView: Sendable {
                 version.changes = namingVariables ? revision.detailedChanges ?? revision.changes : revision.changes
                 version.current = revision == current
                 version.failure = revision.failure
-                version.lost = revision.wasLost == true || lost.contains(revision)
-                guard let earlier = history.revisions.first(where: { $0.hash == revision.predecessor }) else { return }
+                version.lost = revision.wasLost || lost.contains(revision)
+                guard let earlier = history[revision.release.parent]?.release else { return }
                 version.diff = ApplicationFieldChange.between(
                     (earlier.app, earlier.images),
-                    and: (revision.app, revision.images)
+                    and: (revision.release.app, revision.release.images)
                 )
             }
         }
@@ -155,27 +155,34 @@ struct AppsSnapshot: Sendable {
 
     /// Returns a status such as `ctr-01 is pulling images since 2026-01-02T03:04:05Z`.
     func pullMessage(for command: PendingCommand) -> String {
-        let since = "images since \(WallClock.rfc3339(command.write.time))"
-        let node = node(command.node)
-        return node.isAvailable ? "\(command.node) is pulling \(since)" : "\(node.standing); it was pulling \(since)"
+        "\(command.node) is pulling images since \(WallClock.rfc3339(command.write.time))"
     }
 
-    /// Returns the API message for an app. As in the original Go implementation, the message has one `Service` per
-    /// container, named after the container's ID.
+    func serverErrors(of app: String) -> ServerErrors? {
+        store.serverErrors(of: app, on: Array(nodes.values).availableIDs)
+    }
+
+    /// Returns the API message for an app. It has one `Service` per replica, named after the replica's ID.
     func message(_ desired: DesiredApp) -> ApplicationApp {
         var message = ApplicationApp()
         message.name = desired.app.name
         message.labels = desired.app.labels.list
         message.createdAt.seconds = desired.createdAt
-        message.rollbackReason = desired.rollbackReason
         message.imageUpdates = store.imageUpdates(of: desired).map(\.service.name)
-        if let rollout = desired.rollout {
-            (message.rollout.state, message.rollout.reason) = (rollout.state.rawValue, rollout.reason)
+        if let counts = serverErrors(of: desired.name) {
+            message.recentErrors = counts.errors
+            message.recentRequests = counts.requests
+        }
+        message.updating = desired.rollout != nil
+        message.waitingForNode = desired.isWaitingForNode(available: Array(nodes.values).availableIDs)
+        if let failure = desired.failure {
+            message.failure.outcome = failure.ending == .stopped ? .stopped : .rolledBack
+            message.failure.reason = failure.reason
         }
         let shapes = Self.shapes(desired.app, desired.images)
         var former: [ContainerID: RuntimeService] = [:]
         for form in desired.rollout?.former ?? [] where !form.slots.isEmpty {
-            let shapes = Self.shapes(form.app, form.images)
+            let shapes = Self.shapes(form.release.app, form.release.images)
             for slot in form.slots { former[slot] = shapes[slot.service] }
         }
         let volumeProblems = volumeProblems(of: desired)
@@ -204,7 +211,6 @@ struct AppsSnapshot: Sendable {
         var shapes: [String: RuntimeService] = [:]
         for service in app.services {
             var shape = RuntimeService(service)
-            shape.clearReplicas()
             shape.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
             shape.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
                 "\($0.key)=\($0.value)"
@@ -241,7 +247,7 @@ struct AppsSnapshot: Sendable {
 extension ReplicaStatus {
     /// Whether a process that exited is being started again. Users see this as `restarting`, not as `creating`.
     var isRestartInProgress: Bool {
-        (restartsInARow ?? 0) > 0 && (state == .known(.creating) || state == .known(.starting))
+        restartsInARow > 0 && (state == .known(.creating) || state == .known(.starting))
     }
 }
 
@@ -256,7 +262,7 @@ extension Reconciler {
             leaving: Set(machines.values.filter { $0.isShown && $0.desired == nil }.map(\.id)),
             nodes: nodes,
             store: store,
-            pending: store.pendingCommands(on: nodes.keys.sorted(), cache),
+            pending: store.pendingCommands(on: Array(nodes.values).availableIDs, cache),
             now: volumes.now,
             volumes: volumes,
             uninspected: uninspected

@@ -62,6 +62,7 @@ package struct ControlPlane: Sendable {
         let context = OrchestratorContext(
             node: node,
             cache: cache,
+            policy: policy,
             agent: LocalNode(reconciler: agent),
             environment: environment,
             jobs: agent.queue,

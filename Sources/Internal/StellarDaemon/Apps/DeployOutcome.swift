@@ -65,7 +65,7 @@ struct DeployOutcome {
         result.outcome =
             switch (error as? AppError)?.outcome {
             case .rolledBack: .rolledBack
-            case .paused: .paused
+            case .stopped: .stopped
             case .waitingForNode: .waitingForNode
             case .superseded: .superseded
             case nil: .failed

@@ -5,63 +5,99 @@ import StellarState
 import SwiftProtobuf
 
 extension Orchestrator {
-    /// Builds the command for a deploy or its dry run.
+    /// Builds the request for a deploy or its dry run.
     ///
     /// - Parameter note: receives a message for each way in which the command differs from the request.
-    func deployCommand(
+    func change(
         for request: ApplicationCreateRequest,
+        by requester: Requester,
         note: (String) async throws -> Void
-    ) async throws -> AppCommand {
+    ) async throws -> ChangeRequest {
         var spec = try AppSpec(request: request)
-        let app = try request.keepImages ? spec.app : context.store.preferringPushedImages(in: spec.app)
-        try Requester.current.checkAccess(to: app)
+        let app =
+            try request.keepImages
+            ? spec.app : context.store.preferringPushedImages(in: spec.app, deploying: request.onlyServices)
+        try requester.checkAccess(to: app)
         for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
             try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
         }
-        spec.app = await commands.confining(app)
+        spec.app = await commands.confining(app, for: requester)
         if spec.app != app {
             try await note(
-                "\(app.name) uses a network of its own, because this login was created without --networks default"
+                "\(app.name) uses a network of its own, because this login is limited to some apps"
             )
         }
+        let inactive = spec.inactiveServices.subtracting(spec.app.services.map(\.name))
         spec.app = try await addingInactiveServices(to: spec)
-        return try AppCommand(deploying: spec, for: request)
+        var change = ChangeRequest(try AppCommand(deploying: spec, keeping: inactive, for: request), by: requester)
+        change.files = try request.uploadedFiles()
+        change.secrets.values = request.secrets.mapValues(Array.init)
+        change.pulls = ImagePulls(
+            keepsDigests: request.keepDigests,
+            services: Set(request.pull.filter { Name.problem(with: $0) == nil })
+        )
+        change.allowsEmptyVolumes = request.allowEmptyVolumes
+        change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
+        change.backsUp = request.hasBackup ? request.backup : nil
+        change.commit = try request.gitCommit()
+        change.watchesStartup = request.watchStartup
+        return change
+    }
+
+    /// Builds the request for a rollback or its dry run.
+    func change(for request: ApplicationRollbackRequest, by requester: Requester) async throws -> ChangeRequest {
+        let command = try await commands.rollbackCommand(for: request.name, to: request.version)
+        var change = ChangeRequest(command, by: requester)
+        change.allowsEmptyVolumes = request.allowEmptyVolumes
+        change.allowsMigratedData = request.allowMigratedData
+        change.watchesStartup = true
+        return change
+    }
+
+    private func change(for request: ApplicationPlanRequest, by requester: Requester) async throws -> ChangeRequest {
+        if request.hasCreate { return try await change(for: request.create, by: requester) { _ in } }
+        if request.hasScale {
+            return ChangeRequest(
+                .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas)),
+                by: requester
+            )
+        }
+        if request.hasDelete { return ChangeRequest(.delete(request.delete.name), by: requester) }
+        if request.hasRollback { return try await change(for: request.rollback, by: requester) }
+        throw AppError(.invalidArgument, "the plan request must contain a create, scale, delete or rollback command")
     }
 
     /// Describes what a command would do, for `--dry-run`.
-    func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
+    func plan(_ request: ApplicationPlanRequest, by requester: Requester) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
         let preview = try await commands.dryRun(
-            AppCommand(request, apps: self),
-            files: request.create.uploadedFiles(),
-            secrets: request.create.secrets.keys.sorted(),
+            change(for: request, by: requester),
             emptySecrets: Set(request.emptySecrets),
-            pulls: request.create.imagePulls,
-            allowsEmptyVolumes: request.create.allowEmptyVolumes,
-            expectedVersion: request.create.requiredVersion,
-            backsUp: request.create.backsUp,
             isBeforeImport: request.beforeImport
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""
         var response = ApplicationPlanResponse()
         response.steps =
-            preview.preStartSteps + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app))
+            preview.preStartSteps
+            + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app), policy: context.policy)
         if let reason = preview.backupReason {
             response.steps.insert(.with { ($0.slot, $0.action, $0.note) = (app, "run", "a backup, \(reason)") }, at: 0)
         }
         response.warnings = preview.warnings
+        response.migrationRisk = preview.migrationRisk ?? ""
         response.changes = preview.changes
         response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
         response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }
         if let after = preview.after {
             response.newPrivileges = after.app.newPrivileges(since: preview.before?.app ?? App(name: app, services: []))
             {
-                Requester.current.policy.privileges(of: $0)
+                context.policy.privileges(of: $0)
             }
         }
         if let before = preview.before, let after = preview.after {
             response.unchanged =
-                before.rollout == nil && before.pinned == after.pinned && before.assignment == after.assignment
+                before.rollout == nil && before.release.stop == nil && before.pinned == after.pinned
+                && before.assignment == after.assignment
                 && preview.ports.closed.isEmpty
         }
         response.downtime = preview.downtime.sorted { $0.key < $1.key }.map { service, reason in
@@ -74,8 +110,12 @@ extension Orchestrator {
     }
 }
 
-extension CommandPreview {
-    fileprivate func replicaSteps(on nodes: [NodeView], volumes catalog: VolumeCatalog) -> [ApplicationPlanStep] {
+extension ChangePlan {
+    fileprivate func replicaSteps(
+        on nodes: [NodeView],
+        volumes catalog: VolumeCatalog,
+        policy: PrivilegePolicy
+    ) -> [ApplicationPlanStep] {
         let oldVolumes = Dictionary(uniqueKeysWithValues: before?.volumeUsers ?? [])
         let newVolumes = Dictionary(uniqueKeysWithValues: after?.volumeUsers ?? [])
         let used = Set(newVolumes.values.joined())
@@ -91,7 +131,7 @@ extension CommandPreview {
             notes += (oldVolumes[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
                 .map { "keeps unused volume \($0)" }
             notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map { "creates volume \($0)" }
-            let privileges = step.action == .remove ? [] : Requester.current.policy.privileges(of: step.slot.service)
+            let privileges = step.action == .remove ? [] : policy.privileges(of: step.slot.service)
             if !privileges.isEmpty { notes.append("can control its node: \(privileges.joined(separator: ", "))") }
             let node = views[step.node] ?? .unknown(step.node)
             if !node.isAvailable { notes.append(node.waitingMessage) }
@@ -108,7 +148,10 @@ extension CommandPreview {
         let isUnchanged = step.action == .keep && before?.app.service(named: name)?.job == job
         if job.runsOnDeploy || isUnchanged { return ("keep", nil) }
         if job.followsAddresses { return ("schedule", "runs when the public addresses change") }
-        return ("schedule", job.schedule.map { "\($0) (\(job.timeZone ?? "UTC"))" } ?? "runs only with sctl jobs run")
+        return (
+            "schedule",
+            job.schedule.map { "\($0) (\(job.timeZone ?? "UTC"))" } ?? "runs only with \(Remedy("jobs", "run"))"
+        )
     }
 
     /// The `pre_start` steps that would run. Their node is chosen only when they start.
@@ -173,10 +216,6 @@ extension ApplicationPortChange {
 }
 
 extension ApplicationCreateRequest {
-    var requiredVersion: Int? { hasExpectedVersion ? Int(expectedVersion) : nil }
-
-    var backsUp: Bool? { hasBackup ? backup : nil }
-
     /// Returns nil if the request names no commit.
     func gitCommit() throws -> GitCommit? {
         guard !commit.isEmpty else { return nil }
@@ -185,41 +224,28 @@ extension ApplicationCreateRequest {
         }
         return parsed
     }
-
-    var imagePulls: ImagePulls {
-        ImagePulls(keepsDigests: keepDigests, services: Set(pull.filter { Name.problem(with: $0) == nil }))
-    }
 }
 
 extension AppCommand {
-    init(deploying spec: AppSpec, for request: ApplicationCreateRequest) throws {
-        let only = Set(request.onlyServices)
+    /// - Parameter inactive: see ``DeployExtent/inactive``.
+    init(deploying spec: AppSpec, keeping inactive: Set<String> = [], for request: ApplicationCreateRequest) throws {
+        let (only, stated) = (Set(request.onlyServices), Set(request.statedReplicas))
         // A deploy can remove every service, and add as many.
         let limit = 2 * AppFile.maximumServices
-        guard only.count <= limit, only.allSatisfy({ Name.problem(with: $0) == nil }) else {
-            throw AppError(.invalidArgument, "only_services must have at most \(limit) valid service names")
+        for (field, names) in [("only_services", only), ("stated_replicas", stated)]
+        where names.count > limit || names.contains(where: { Name.problem(with: $0) != nil }) {
+            throw AppError(.invalidArgument, "\(field) must have at most \(limit) valid service names")
         }
-        let extent =
-            only.isEmpty && !request.startStopped
-            ? nil : DeployExtent(services: only.nonEmpty, startsStopped: request.startStopped)
-        guard extent == nil || !request.keepImages else {
-            throw AppError(.invalidArgument, "keep_images cannot be combined with only_services or start_stopped")
+        guard !request.keepImages else {
+            guard only.isEmpty, !request.startStopped else {
+                throw AppError(.invalidArgument, "keep_images cannot be combined with only_services or start_stopped")
+            }
+            self = .update(spec.app)
+            return
         }
-        let services = spec.servicesWithoutReplicas
-        self =
-            request.keepImages
-            ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services, extent: extent)
-    }
-
-    fileprivate init(_ request: ApplicationPlanRequest, apps: Orchestrator) async throws {
-        if request.hasCreate {
-            self = try await apps.deployCommand(for: request.create) { _ in }
-        } else if request.hasScale {
-            self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))
-        } else if request.hasDelete {
-            self = .delete(request.delete.name)
-        } else {
-            throw AppError(.invalidArgument, "the plan request must contain a create, scale or delete command")
-        }
+        var extent = DeployExtent(services: only.nonEmpty, startsStopped: request.startStopped)
+        extent.statedCounts = stated
+        extent.inactive = inactive
+        self = .deploy(spec.app, keepingScaleOf: spec.servicesWithoutReplicas, extent: extent)
     }
 }

@@ -52,24 +52,28 @@ struct RemoteNode: AppNode {
                 }
             }
         }
-        return try await outcome(progress) { client, receive in try await client.prepare(request, receive) }
+        return try await outcome(for: .daemon, progress) { client, receive in try await client.prepare(request, receive)
+        }
     }
 
     func apply(
         _ records: AppRecords,
         _ occasion: Occasion,
+        by requester: Requester,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppOutcome {
         let request = PeerAppApplyRequest.with { request in
             request.records = records.messages
             request.requested = occasion == .requested
         }
-        return try await outcome(progress) { client, receive in try await client.apply(request, receive) }
+        return try await outcome(for: requester, progress) { client, receive in try await client.apply(request, receive)
+        }
     }
 
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         let request = PeerAppRestartRequest.with { $0.slots = ids.map(\.description) }
-        return try await outcome(progress) { client, receive in try await client.restart(request, receive) }
+        return try await outcome(for: .daemon, progress) { client, receive in try await client.restart(request, receive)
+        }
     }
 
     /// How many seconds a process may have started before the time in its status.
@@ -102,11 +106,15 @@ struct RemoteNode: AppNode {
     }
 
     /// Has no deadline. If the node dies, the connection's keepalive ends the call.
-    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+    func perform(
+        _ request: VolumeRequest,
+        by requester: Requester,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
         var outcome: PeerVolumeOutcome?
         do {
             var client = try await clients.client(view, limit: nil)
-            client.options.metadata[Requester.header] = Requester.current.relayed
+            client.options.metadata[Requester.header] = requester.relayed
             try await client.peerVolumes.perform(.with { $0.json = Data(request.encoded) }) { event in
                 if event.hasOutcome { outcome = event.outcome }
                 if let update = VolumeProgress(Array(event.progress)) { progress(update) }
@@ -139,22 +147,24 @@ struct RemoteNode: AppNode {
 
     /// Makes a streaming call, forwards its progress and returns its outcome. Wraps any error in `NodeUnreachable`.
     private func outcome(
+        for requester: Requester,
         _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (APIClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         do {
-            return try await received(progress, call)
+            return try await received(for: requester, progress, call)
         } catch {
             throw NodeUnreachable(reason: StellarError(of: error))
         }
     }
 
     private func received(
+        for requester: Requester,
         _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (APIClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         var client = try await clients.client(view, limit: nil)
-        client.options.metadata[Requester.header] = Requester.current.relayed
+        client.options.metadata[Requester.header] = requester.relayed
         let events = ReceivedEvents(
             firstWithin: await clients.wasSilent(view) ? PeerTimeout.quick : PeerTimeout.firstMessage,
             distance: view.distance

@@ -54,6 +54,7 @@ struct RouteConfirmation: Sendable {
         let missing = (records.entries + statuses).filter { cache.store.entry($0.key.bucket, $0.key.key) != $0 }
         if !missing.isEmpty { try await receive(missing) }
         cache.refresh(records.app)
+        directory.setUntested(in: cache.received.apps[records.app], of: records.app)
         for key in statuses.compactMap(Tables.replicas.key) { directory.reload(key.child, on: key.parent) }
         await ports.update()
         try await addresses.update()

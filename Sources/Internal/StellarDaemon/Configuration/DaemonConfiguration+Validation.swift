@@ -52,12 +52,6 @@ extension DaemonConfiguration {
         if !self.proxyACMEDirectory.isEmpty, !self.proxyACMEDirectory.hasPrefix("https://") {
             problems.append("ProxyACMEDirectory: \"\(self.proxyACMEDirectory)\" is not a URL that begins with https://")
         }
-        if self.tlsServerCertificate.isEmpty != self.tlsServerKey.isEmpty {
-            problems.append("TLSServerCertificate and TLSServerKey must be used together; set both or neither")
-        }
-        if !self.tlsServerClientCA.isEmpty, self.tlsServerCertificate.isEmpty {
-            problems.append("TLSServerClientCA needs TLSServerCertificate and TLSServerKey; set all three, or none")
-        }
         for (name, path) in [("DataDir", self.dataDirectory), ("StateDir", self.stateDirectory)]
         where !path.hasPrefix("/") {
             problems.append("\(name): \"\(path)\" is not an absolute path")

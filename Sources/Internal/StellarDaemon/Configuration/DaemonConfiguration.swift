@@ -24,14 +24,6 @@ package struct DaemonConfiguration: Sendable {
         case local, lan, wan
     }
 
-    /// The access control of the cluster.
-    package enum Security: String, CaseIterable, SettingValue {
-        /// Only clients with a certificate from the cluster's CA, and root on its nodes, have access.
-        case cluster
-        /// Anyone who can reach the API has access.
-        case none
-    }
-
     /// The severity of a log message.
     package enum LogLevel: String, CaseIterable, SettingValue { case debug, info, notice, warning, error }
 
@@ -92,8 +84,7 @@ package struct DaemonConfiguration: Sendable {
     /// If the API listens on all addresses, or on the same one as gossip, this uses the advertised host, which may be a
     /// NAT's external address.
     package var announcedAddress: String {
-        // An operator's certificate does not list the tunnel address.
-        if self.tlsServerCertificate.isEmpty, let address = insideTunnel(self.grpcAddress) { return address }
+        if let address = insideTunnel(self.grpcAddress) { return address }
         guard let api = HostPort(self.grpcAddress), let advertised = HostPort(self.advertiseAddress) else {
             return self.grpcAddress
         }

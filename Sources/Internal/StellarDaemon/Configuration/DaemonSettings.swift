@@ -1,3 +1,5 @@
+import StellarAPI
+import StellarCore
 import StellarPeers
 import StellarState
 
@@ -7,8 +9,8 @@ package struct DaemonSettings: Sendable {
     static let shared = DaemonSettings()
     /// All settings, in the order in which `stellar config` prints them.
     static let all = Mirror(reflecting: shared).children.compactMap { $0.value as? any AnySetting }
-    /// Keys that the files of the original Stellar or of version 0.4.0 contain, and that have no effect.
-    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress", "vxlanport", "vxlanid"]
+    /// Keys that the files of the original Stellar contain, and that have no effect.
+    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress"]
     static let ports = 1...65_535
 
     let nodeID: Setting<String> = Setting(
@@ -33,40 +35,8 @@ package struct DaemonSettings: Sendable {
         describedAs: "the detected address, port 9000",
         help: """
             The `HOST:PORT` that the gRPC API listens on. Without `--agent-addr`, `--bind-addr` sets the host. \
-            `--agent-addr` and `--agent-port` set its parts. In a secured cluster, `0.0.0.0` includes IPv6.
+            `--agent-addr` and `--agent-port` set its parts. `0.0.0.0` includes IPv6.
             """
-    )
-    let tlsServerCertificate = Setting(
-        "TLSServerCertificate",
-        default: "",
-        flag: .hidden("tls-cert"),
-        help: "A PEM file with your own certificate for the API, followed by its intermediate certificates."
-    )
-    let tlsServerKey = Setting(
-        "TLSServerKey",
-        default: "",
-        flag: .hidden("tls-key"),
-        help: """
-            A PEM file with the unencrypted private key of `TLSServerCertificate`. It must not be world-readable.
-            """
-    )
-    let tlsClientCertificate = Setting(
-        "TLSClientCertificate",
-        default: "",
-        help: """
-            A PEM file for calls to other nodes. With `TLSClientKey`, it is this node's client certificate. Without \
-            a key, it contains the CAs that verify the other nodes.
-            """
-    )
-    let tlsClientKey = Setting(
-        "TLSClientKey",
-        default: "",
-        help: "A PEM file with the private key of `TLSClientCertificate`."
-    )
-    let tlsInsecureSkipVerify = Setting(
-        "TLSInsecureSkipVerify",
-        default: false,
-        help: "Whether to accept any certificate in calls to other nodes."
     )
     let containerdAddress = Setting(
         "ContainerdAddr",
@@ -85,7 +55,7 @@ package struct DaemonSettings: Sendable {
     )
     let dataDirectory = Setting(
         "DataDir",
-        default: "/var/lib/stellar",
+        default: NodeInstallation.defaultDataDirectory,
         flag: .visible("data-dir", short: "d", value: "path"),
         help: "The directory for data that must survive a reboot."
     )
@@ -203,10 +173,7 @@ package struct DaemonSettings: Sendable {
         "ContainerAccess",
         default: false,
         flag: .hidden("container-access"),
-        help: """
-            Whether containers may reach the API and gossip ports of nodes. They still need a login, unless the \
-            cluster is insecure.
-            """
+        help: "Whether containers may reach the API and gossip ports of nodes. They still need a login."
     )
     let trustedInterfaces = Setting(
         "TrustedInterfaces",
@@ -324,38 +291,11 @@ package struct DaemonSettings: Sendable {
         flag: .hidden("proxy-healthcheck-interval"),
         help: nil
     )
-    let tlsServerClientCA = Setting(
-        "TLSServerClientCA",
-        default: "",
-        flag: .hidden("tls-client-ca"),
-        help: """
-            A PEM file of CA certificates. If set, the API refuses clients without a certificate from one of these \
-            CAs.
-            """
-    )
     let clusterName = Setting(
         "ClusterName",
         default: "",
         flag: .hidden("cluster-name"),
         help: "A name of at most 255 bytes. Nodes ignore gossip from nodes that have a different cluster name."
-    )
-    let gossipKey = Setting(
-        "GossipKey",
-        default: "",
-        flag: .hidden("gossip-key"),
-        help: """
-            The initial gossip encryption key: 16, 24 or 32 bytes in base64 or hexadecimal, or the path of a file \
-            that contains it. An existing `gossip-keys.json` in `DataDir` takes precedence.
-            """
-    )
-    let security = Setting(
-        "Security",
-        default: DaemonConfiguration.Security.cluster,
-        help: """
-            With `cluster`, the API requires a certificate from the cluster's CA. With `none`, which `--insecure` \
-            sets, anyone who can reach the API can use it. Applies when the node first starts. Use the same value on \
-            all nodes.
-            """
     )
     let admission = Setting(
         "Admission",
@@ -395,12 +335,12 @@ package struct DaemonSettings: Sendable {
     )
     let wireguardPort = Setting(
         "WireGuardPort",
-        default: 51820,
+        default: ClusterListener.defaultWireGuardPort,
         range: ports,
         flag: .hidden("wireguard-port"),
         help: """
-            This node's UDP port for the `wireguard` overlay. It must be open between the nodes. `sctl cluster init` \
-            sets it to 7947, and `sctl node add` copies it.
+            This node's UDP port for the `wireguard` overlay. It must be open between the nodes. `sctl node add` \
+            copies it.
             """
     )
     let logLevel = Setting(

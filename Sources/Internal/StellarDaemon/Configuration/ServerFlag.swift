@@ -25,7 +25,7 @@ package struct ServerFlag: Sendable {
     }
 
     package static let all =
-        shorthands + ignored
+        shorthands
         + DaemonSettings.all.compactMap { setting in
             guard var flag = setting.flag else { return nil }
             flag.kind = setting.kind
@@ -33,11 +33,6 @@ package struct ServerFlag: Sendable {
             flag.help = "\(setting.help ?? "")\(repeats) (default: \(setting.defaultText))".filter { $0 != "`" }
             return flag
         }
-
-    /// Flags of version 0.4.0 that a node may still have after its switch to WireGuard.
-    private static let ignored: [ServerFlag] = [
-        .hidden("vxlan-port", help: "Has no effect."), .hidden("vxlan-id", help: "Has no effect."),
-    ]
 
     /// The flags that set only part of a setting, or several settings.
     private static let shorthands: [ServerFlag] = [
@@ -57,13 +52,6 @@ package struct ServerFlag: Sendable {
             help: "The address that the API listens on. (default: the bind address)"
         ),
         .hidden("agent-port", short: "p", help: "The port that the API listens on. (default: 9000)"),
-        ServerFlag(
-            name: "insecure",
-            isVisible: true,
-            kind: .boolean,
-            help: "Turn off API authentication and gossip encryption. Anyone who can reach the API gets full "
-                + "control, so use this only on a trusted network."
-        ),
     ]
 }
 
@@ -79,7 +67,6 @@ extension DaemonConfiguration {
                 problems += error.problems
             }
         }
-        if flags["insecure"] != nil { self.security = .none }
 
         func port(_ name: String) -> Int? {
             guard let text = flags[name]?.last else { return nil }

@@ -72,9 +72,6 @@ extension Setting: AnySetting where Value: SettingValue {
         named name: String,
         in configuration: inout DaemonConfiguration
     ) throws(ConfigurationError) {
-        if Value.self == DaemonConfiguration.OverlayKind.self, json.scalar == RemovedOverlay.name {
-            throw ConfigurationError(["\(name): \(RemovedOverlay.problem). \(RemovedOverlay.advice)"])
-        }
         let value = try Value(setting: json, named: name)
         if let range, let number = value as? Int, !range.contains(number) {
             let bounds = "\(range.lowerBound)-\(range.upperBound)"

@@ -1,3 +1,4 @@
+import StellarCore
 import StellarNet
 
 extension Examination {
@@ -105,7 +106,7 @@ extension Examination {
         space.map { place in
             let text = "\(place.path) has \(place.bytes >> 20) MiB free"
             return place.bytes < Self.littleSpace
-                ? .warning(text, "find what uses the disk: sctl cluster health --disk") : .ok(text)
+                ? .warning(text, "find what uses the disk: \(Remedy("cluster", "health", "--disk"))") : .ok(text)
         }
     }
 
@@ -172,7 +173,7 @@ extension Examination {
 
     private var daemonFindings: [Finding] {
         switch daemon {
-        case .notRunning: [.ok("the daemon is not running; start it with: stellar server")]
+        case .notRunning: [dataProblem ?? .ok("the daemon is not running; start it with: stellar server")]
         case .silent(let reason):
             [.problem("the daemon does not respond: \(reason)", "see its log: journalctl -u stellar")]
         case .running(let problems, let warnings, _):

@@ -64,6 +64,8 @@ struct Examination: Sendable, Hashable {
     var space: [FreeSpace] = []
     /// Checked only if the daemon is not running.
     var heldPorts: [HeldPort] = []
+    /// Why this version cannot read the data directory. Checked only if the daemon is not running.
+    var dataProblem: Finding?
     /// Whether the host has both iptables-legacy and nftables rules.
     var hasBothFirewalls = false
     var isForwarding = true

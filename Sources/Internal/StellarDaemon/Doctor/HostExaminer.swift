@@ -45,6 +45,7 @@ struct HostExaminer: Sendable {
         seen.hasBothFirewalls = hasLegacyRules()
         if case .notRunning = seen.daemon {
             seen.heldPorts = heldPorts()
+            seen.dataProblem = StoreArea.formatProblem(configuration)
         } else {
             seen.isForwarding = ProcFile.read("/proc/sys/net/ipv4/ip_forward") != "0\n"
             seen.hasAppArmorProfile = AppArmorProfile.isSupported ? AppArmorProfile.isLoaded : nil

@@ -36,9 +36,14 @@ struct APIArea: Sendable {
         _ = try await bind(local, .unix(path: configuration.socketPath)) { "StateDir: \($0.message)" }
         context.resources.add { await local.shutdown(grace: .zero) }
         try openSocket(configuration)
-        if context.identity != nil, let address = HostPort(configuration.grpcAddress) {
-            let link = try SocketLink.create(host: address.host, port: address.port, to: configuration.socketPath)
-            context.resources.add { unlink(link) }
+        if let address = HostPort(configuration.grpcAddress) {
+            let links = try SocketLink.create(
+                host: address.host,
+                port: address.port,
+                socket: configuration.socketPath,
+                identity: configuration.identityPath
+            )
+            context.resources.add { for link in links { unlink(link) } }
         }
         return APIArea(
             remote: APIService(server: server, health: health),
@@ -54,10 +59,13 @@ struct APIArea: Sendable {
         _ = try await Self.bind(remote.server, .tcp(host: address.host, port: address.port), explain: \.message)
     }
 
-    /// Returns a factory for the servers of app sockets. Their roles are enforced in an open cluster too.
-    static func forApps(_ services: [RPCService], events: EventLog, _ context: DaemonContext) -> AppSockets.Listen {
-        let rule = ClusterAuthorizer(rolesOnlyWith: events, logger: context.logger("api"))
-        return { path in
+    /// Returns a factory for the servers of app sockets.
+    static func forApps(
+        _ services: [RPCService],
+        rule: any RPCAuthorizer,
+        _ context: DaemonContext
+    ) -> AppSockets.Listen {
+        { path in
             // A dashboard session would outlive the app's access.
             let all = services.filter { $0.name != StellarMethods.Dashboard.serviceName }.map {
                 $0.authorized(by: rule)
@@ -94,28 +102,14 @@ struct APIArea: Sendable {
 
     private static func tcp(_ services: [RPCService], _ context: DaemonContext) async throws -> RPCServer {
         let configuration = context.configuration
-        var tls = context.identity?.server
-        if !configuration.tlsServerCertificate.isEmpty {
-            tls = RPCTLSConfiguration.Server(
-                identity: .init(
-                    certificateChainFile: configuration.tlsServerCertificate,
-                    privateKeyFile: configuration.tlsServerKey
-                ),
-                clientCertificates: configuration.tlsServerClientCA.isEmpty
-                    ? .none : .require(.file(configuration.tlsServerClientCA))
-            )
-        }
+        let tls = context.identity.server
         guard let address = HostPort(configuration.grpcAddress) else {
             throw StartError("GRPCAddress: invalid address \"\(configuration.grpcAddress)\": expected host:port")
         }
         let server = RPCServer(services: services, configuration: settings(tls: tls), logger: context.logger("rpc"))
-        // An open cluster relies on a firewall, which may cover only IPv4.
-        let addsIPv6 = address.host == "0.0.0.0" && context.identity != nil && AddressDetection.hasDualStack
+        let addsIPv6 = address.host == "0.0.0.0" && AddressDetection.hasDualStack
         _ = try await bind(server, .tcp(host: addsIPv6 ? "::" : address.host, port: address.port)) { error in
-            guard error.code == .alreadyExists else {
-                let files = error.tls == nil ? "" : " (check --tls-cert, --tls-key and --tls-client-ca)"
-                return "GRPCAddress: \(error.message)\(files)"
-            }
+            guard error.code == .alreadyExists else { return "GRPCAddress: \(error.message)" }
             let holder = PortHolder.ofTCP(port: address.port).map { " by \($0)" } ?? ""
             return "GRPCAddress: \(address) is in use\(holder); free the port, or set another with --agent-port"
         }

@@ -10,53 +10,22 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Loads this node's identity. On the first start, it creates a secured cluster or joins one.
+/// Loads this node's identity. On the first start, it creates a cluster or joins one.
 enum AccessArea {
-    /// - Returns: nil if the cluster is open or uses certificates that the operator provides.
-    static func identity(_ context: DaemonContext) async throws -> NodeIdentity? {
-        let (configuration, logger) = (context.configuration, context.logger("access"))
-        let known = try NodeIdentity(in: configuration.identityPath)
-        let isManual = !configuration.tlsServerCertificate.isEmpty
-        guard configuration.security == .cluster, !isManual else {
-            guard known == nil else {
-                throw StartError(
-                    "this node belongs to a secured cluster; start it without \(isManual ? "--tls-cert" : "--insecure")",
-                    status: .badConfiguration
-                )
-            }
-            return nil
-        }
-        if let known {
+    static func identity(_ configuration: DaemonConfiguration, logger: Logger) async throws -> NodeIdentity {
+        if let known = try NodeIdentity(in: configuration.identityPath) {
             // Renew before the first call. ``AccessKeeper`` retries and reports any failure.
             try? known.renewIfDue(now: known.clock.now, logger)
             return known
         }
         if hasDatabase(configuration) {
-            guard try await wasSecured(configuration, logger) else {
-                try refuseToken(configuration)
-                return nil
-            }
-            // The database was restored without the identity. That must not turn the cluster into an open one.
-            logger.warning(
-                "the database belongs to a secured cluster, but this node's identity is missing; it needs a new one"
-            )
+            logger.warning("this node has a database, but its identity is missing; it needs a new one")
         }
         return try await newIdentity(configuration, logger)
     }
 
     private static func hasDatabase(_ configuration: DaemonConfiguration) -> Bool {
         access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0
-    }
-
-    /// Rejects `--join` on a node of an open cluster, which would stay open although the operator expects it to be
-    /// secured.
-    private static func refuseToken(_ configuration: DaemonConfiguration) throws {
-        guard !configuration.joinToken.isEmpty else { return }
-        throw StartError(
-            "--join: \(configuration.dataDirectory) contains the data of an unsecured cluster; "
-                + "to join another cluster, start with an empty data directory",
-            status: .badConfiguration
-        )
     }
 
     /// Joins the peers' cluster, or creates a new one.
@@ -75,19 +44,6 @@ enum AccessArea {
         // The first node may have lost its disk while the cluster kept running.
         let entry = try entry(configuration, peers, logger)
         return await entry.isCluster() ? try await entry.run() : try found(configuration, logger)
-    }
-
-    private static func wasSecured(_ configuration: DaemonConfiguration, _ logger: Logger) async throws -> Bool {
-        let database = try await Database.open(path: "\(configuration.dataDirectory)/stellar.db")
-        let outcome: Result<Bool, any Error>
-        do {
-            let store = try await ReplicatedStore.open(database, node: configuration.nodeID, logger: logger)
-            outcome = .success(!AccessRecords(store: store).allCredentials().isEmpty)
-        } catch {
-            outcome = .failure(error)
-        }
-        await database.close()
-        return try outcome.get()
     }
 
     /// Whether this node creates the cluster, because it has no peers or is the first in the list. This lets all nodes
@@ -109,15 +65,14 @@ enum AccessArea {
 
     private static func found(_ configuration: DaemonConfiguration, _ logger: Logger) throws -> NodeIdentity {
         let file = KeyringFile(path: configuration.keyringPath)
-        let given = try GossipKeySource.load(configuration.gossipKey, file: file).keyring
         var random = SystemRandomNumberGenerator()
         // Save the identity last, so that its presence means that the other files exist too.
-        try file.save(given ?? Keyring(GossipKey(using: &random)))
+        if !file.exists { try file.save(Keyring(GossipKey(using: &random))) }
         var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
         identity.isFounder = true
         identity.hasEarlierState = hasDatabase(configuration)
         logger.notice(
-            "created a secured cluster; add nodes with --peer, and approve waiting nodes with: sctl cluster admit",
+            "created a cluster; add nodes with --peer, and approve waiting nodes with: \(Remedy("cluster", "admit"))",
             metadata: ["cluster": "\(identity.own.cluster)"]
         )
         return identity
@@ -156,9 +111,8 @@ enum AccessArea {
 }
 
 extension AccessParts {
-    /// Creates the access control components; nil in an open cluster.
-    init?(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
-        guard let identity = context.identity else { return nil }
+    init(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
+        let identity = context.identity
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
         context.problems.register(.node) {
@@ -201,48 +155,22 @@ extension AccessParts {
 
 /// The API's authorizer and permission checks.
 struct AccessControl: Sendable {
-    var authorizer: any RPCAuthorizer
-    var permissions = Permissions()
-    /// nil in an open cluster.
-    var access: AccessParts?
+    let access: AccessParts
+    let authorizer: ClusterAuthorizer
+    let permissions: Permissions
 
-    /// - Parameter subnet: Returns this node's subnet, or nil if it has none yet.
-    init(
-        _ context: DaemonContext,
-        _ access: AccessParts?,
-        _ cluster: ClusterOperations,
-        events: EventLog,
-        subnet: @escaping @Sendable () -> IPv4Subnet?
-    ) {
-        let (configuration, logger) = (context.configuration, context.logger("api"))
-        guard let access else {
-            authorizer = OpenClusterAuthorizer(events: events, logger: logger) {
-                configuration.containerAccess ? nil : subnet()
-            }
-            permissions.policy = context.privilegePolicy
-            return
-        }
-        let members = ClusterAuthorizer(access, store: cluster.store, events: events, logger: logger)
-        authorizer = members
-        // The authorizer has already rejected unauthenticated clients.
-        permissions = Permissions(roles: { members.role(of: $0) ?? .view }, policy: context.privilegePolicy)
-        self.access = access
-    }
-}
-
-extension ClusterAuthorizer {
-    fileprivate init(
-        _ access: AccessParts,
-        store: ReplicatedStore,
-        events: EventLog,
-        logger: Logger
-    ) {
-        self.init(
-            cluster: access.identity.own.cluster,
+    init(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
+        let access = AccessParts(context, cluster, cache: cache, events: events)
+        let authorizer = ClusterAuthorizer(
+            cluster: context.identity.own.cluster,
             isRevoked: { access.credentials.refuses($0, $1) },
-            acceptedNodes: AcceptedNodes { store.revision },
+            acceptedNodes: AcceptedNodes { [store = cluster.store] in store.revision },
             events: events,
-            logger: logger
+            logger: context.logger("api")
         )
+        self.access = access
+        self.authorizer = authorizer
+        // The authorizer has already rejected unauthenticated clients.
+        permissions = Permissions(policy: context.privilegePolicy) { authorizer.role(of: $0) ?? .view }
     }
 }

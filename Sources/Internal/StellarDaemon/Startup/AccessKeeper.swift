@@ -18,22 +18,20 @@ struct AccessKeeper: ServiceLifecycle.Service {
     private static let period = Duration.seconds(5)
 
     var context: DaemonContext
-    /// nil in an open cluster.
-    var parts: AccessParts?
+    var parts: AccessParts
     var server: RPCServer
     var tunnels: NodeTunnels?
 
     func run() async throws {
-        guard let parts else { return try await gracefulShutdown() }
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask {
-                    await recordFounding(parts)
-                    await logWindow(parts)
+                    await recordFounding()
+                    await logWindow()
                 }
-                group.addTask { await trustPeer(parts) }
-                group.addTask { await keepCertificate(parts) }
-                group.addTask { await createRevisionKey(parts) }
+                group.addTask { await trustPeer() }
+                group.addTask { await keepCertificate() }
+                group.addTask { await createRevisionKey() }
                 group.addTask {
                     await controller("cannot close connections", interval: nil).run(
                         on: parts.records.revocations(),
@@ -52,7 +50,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         context.controller(failure: failure, interval: interval, area: "access")
     }
 
-    private func recordFounding(_ parts: AccessParts) async {
+    private func recordFounding() async {
         guard parts.identity.isFounder else { return }
         let controller = controller("cannot open the admission window")
         await controller.run {
@@ -65,7 +63,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
-    private func trustPeer(_ parts: AccessParts) async {
+    private func trustPeer() async {
         let credential = context.configuration.peerCredential
         guard !credential.isEmpty else { return }
         let controller = controller("cannot use PeerCredential; remove it from the configuration file")
@@ -76,7 +74,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     }
 
     /// Logs when the admission window opens and closes.
-    private func logWindow(_ parts: AccessParts) async {
+    private func logWindow() async {
         let logged = Mutex<String?>(nil)
         let controller = controller("cannot check the admission window", interval: .seconds(60))
         await controller.run(on: [parts.records.store.changes(in: Tables.admissionWindow)]) {
@@ -90,7 +88,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     }
 
     /// Creates the key of revision ids if the cluster has none. A node with peers first waits for their records.
-    private func createRevisionKey(_ parts: AccessParts) async {
+    private func createRevisionKey() async {
         let cluster = parts.gossipKeys.cluster
         let controller = controller("cannot store the key for version ids")
         await controller.run {
@@ -102,7 +100,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     }
 
     /// Renews and publishes this node's certificate, and disconnects clients whose certificates have expired.
-    private func keepCertificate(_ parts: AccessParts) async {
+    private func keepCertificate() async {
         let identity = parts.identity
         let reportedExpiry = Mutex<Int64?>(nil)
         let renewal = controller("cannot renew this node's certificate")

@@ -15,12 +15,12 @@ struct AddressService: ServiceLifecycle.Service {
 
     /// Writes the node's first record.
     init(_ context: DaemonContext, cluster: ClusterOperations) async {
-        let mayBeHidden = context.configuration.overlay == .wireguard && context.identity != nil
+        let mayBeHidden = context.configuration.overlay == .wireguard
         let isFirst = context.configuration.peers.isEmpty && !cluster.store.hasJoined
         let keeper = AddressKeeper(
             policy: context.configuration.addressPolicy(given: AddressDetection.candidates()),
             cluster: cluster,
-            path: context.identity == nil ? nil : "\(context.configuration.dataDirectory)/public-address",
+            path: "\(context.configuration.dataDirectory)/public-address",
             isInMainGroup: isFirst || !mayBeHidden,
             logger: context.logger("cluster")
         )
@@ -39,7 +39,7 @@ struct AddressService: ServiceLifecycle.Service {
     }
 
     private func linkSocket() async {
-        guard context.identity != nil, let api = HostPort(context.configuration.grpcAddress) else { return }
+        guard let api = HostPort(context.configuration.grpcAddress) else { return }
         let socket = context.configuration.socketPath
         defer { SocketLink.setAliases([], of: api.host, port: api.port, to: socket) }
         let controller = context.controller(failure: "cannot link the API's socket", area: "api")

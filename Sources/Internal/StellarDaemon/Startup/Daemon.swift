@@ -45,7 +45,7 @@ package struct Daemon: Sendable {
         ProcessMemory.returnLargeBuffers()
         // A closed connection must not kill the daemon. Writes fail with EPIPE instead.
         signal(SIGPIPE, SIG_IGN)
-        // Ignore SIGHUP until ``ReloadService`` handles it by reloading the certificates.
+        // Closing the terminal that started the daemon must not stop it.
         signal(SIGHUP, SIG_IGN)
         guard geteuid() == 0 else {
             throw StartError(
@@ -54,24 +54,24 @@ package struct Daemon: Sendable {
             )
         }
         // First, because every later step changes the host or the data directory.
-        try StoreArea.checkFormat(configuration)
+        if let problem = StoreArea.formatProblem(configuration) {
+            // With this status, systemd does not restart the daemon.
+            throw StartError("\(problem.text). Nothing was changed. \(problem.remedy)", status: .badConfiguration)
+        }
         try Eviction(dataDirectory: configuration.dataDirectory).checkCanStart()
         await Confinement.begin(logger)
         let claims = try HostClaims(configuration)
         defer { claims.release() }
-        var context = DaemonContext(configuration, logger: logger)
         // This may wait for an operator. A signal exits immediately here, which is safe because nothing has changed
         // yet.
-        context.identity = try await AccessArea.identity(context)
-        if context.identity == nil, let warning = configuration.openWarning {
-            context.logger("access").warning("\(warning)")
-        }
+        let identity = try await AccessArea.identity(configuration, logger: configuration.logger("access"))
+        let context = DaemonContext(configuration, identity: identity, logger: logger)
         // From here on, a signal triggers a graceful shutdown, even during startup.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         let restarts: Bool
         do {
             // The commands that free space need a running daemon.
-            let (parts, services) = try await context.reserve.spending { [context] in
+            let (parts, services) = try await context.reserve.spending {
                 let parts = try await DaemonParts.make(context)
                 return (parts, try await start(parts, context))
             }
@@ -97,21 +97,21 @@ package struct Daemon: Sendable {
     /// - Returns: The services, in the order in which they start.
     private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
         let services = parts.services.map { [retirement = parts.backups?.retirement] in
-            $0.freeingSpace(with: context.reserve).checkingChanges { try await retirement?.checkAcceptsChanges() }
+            $0.freeingSpace(with: context.reserve).refusingIfRetired(by: retirement)
                 .warningInMinority(of: parts.apps.context)
         }
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(
-            with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)
+            with: APIArea.forApps(services, rule: parts.control.authorizer, context)
         )
         let addresses = await AddressService(context, cluster: parts.operations)
         try await parts.tunnels?.prepare()
         try await api.bindInsideTunnel(context.configuration)
         // Bind the gossip port last, because it makes this node visible to others. Only then set up the rest of the host.
-        try await parts.cluster.bind(context)
+        try await parts.cluster.gossip.bind(context.configuration)
         try await parts.prepareHost()
         try await api.accept(context)
-        return try parts.start(api) + [addresses, GatewayService(parts, services: services)]
+        return parts.start(api) + [addresses, GatewayService(parts, services: services)]
     }
 
     /// - Returns: Whether the daemon stopped only to restart with a new address.

@@ -19,11 +19,11 @@ struct DaemonContext: Sendable {
     let clock = HostClock.system
     let reserve: DiskReserve
     let freezer: ContainerFreezer
-    /// This node's identity; nil unless the cluster is secured.
-    var identity: NodeIdentity?
+    let identity: NodeIdentity
     private let logger: Logger
 
-    init(_ configuration: DaemonConfiguration, logger: Logger) {
+    init(_ configuration: DaemonConfiguration, identity: NodeIdentity, logger: Logger) {
+        self.identity = identity
         self.configuration = configuration
         self.logger = logger
         let freezer = ContainerFreezer(
@@ -48,9 +48,7 @@ struct DaemonContext: Sendable {
     }
 
     /// Returns a logger with the label `stellar.AREA`.
-    func logger(_ area: String) -> Logger {
-        Logger(label: "stellar.\(area)") { [configuration] in StandardErrorLog(label: $0, configuration) }
-    }
+    func logger(_ area: String) -> Logger { configuration.logger(area) }
 
     /// Creates a controller whose failures are reported as problems of this node.
     func controller(failure: String, interval: Duration? = nil, area: String) -> Controller {
@@ -67,6 +65,10 @@ struct DaemonContext: Sendable {
 }
 
 extension DaemonConfiguration {
+    func logger(_ area: String) -> Logger {
+        Logger(label: "stellar.\(area)") { StandardErrorLog(label: $0, self) }
+    }
+
     /// nil if the HTTP gateway is off.
     var gatewayPort: UInt16? { HostPort(self.gatewayAddress).map { UInt16(clamping: $0.port) } }
 }

@@ -38,7 +38,7 @@ extension DaemonParts {
     }
 
     /// Returns the long-running services in start order.
-    func start(_ api: APIArea) throws -> [any ServiceLifecycle.Service] {
+    func start(_ api: APIArea) -> [any ServiceLifecycle.Service] {
         let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
         let names = RemoteNames(
             own: context.node.id,
@@ -49,8 +49,7 @@ extension DaemonParts {
             setUnreachable: { [network] in await network.network.setUnreachable($0) },
             probe: HostPresence.probe
         )
-        let peerWatcher = try cluster.peerWatcher(context, store)
-        let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)
+        let peerWatcher = cluster.peerWatcher(context, store)
         // Replicas that ran when the daemon stopped probably still do, so route to them from the start.
         names.directory.reloadAll()
         runtime.reconciler.announceKnown()
@@ -80,8 +79,8 @@ extension DaemonParts {
             loop { [backups] in await backups?.retirement.run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
-            ReloadService(server: api.remote.server, logger: context.logger("rpc")), GossipService(gossip: gossip),
-            StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust),
+            GossipService(gossip: gossip),
+            StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients),
             // The agent stops before the socket, which the IPAM plugin calls, and after the TCP server, so that other nodes do not
             // take a cancelled start for a failed one. Either failure would pause or roll back a deploy.
             api.local,

@@ -12,12 +12,11 @@ import StellarState
 /// The gRPC services of the API.
 extension DaemonParts {
     var services: [RPCService] {
-        let openWarning = control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : []
         let health = HealthService(
             startedAt: WallClock.now(),
             problems: { [problems = context.problems] in await problems.current() },
-            warnings: { [warnings = context.warnings] in await warnings.current() + openWarning },
-            admissions: control.access?.admissions,
+            warnings: { [warnings = context.warnings] in await warnings.current() },
+            admissions: control.access.admissions,
             dataDirectory: context.configuration.dataDirectory,
             gossip: cluster.gossip,
             runtime: runtime.runtime,
@@ -31,8 +30,14 @@ extension DaemonParts {
     private func monitoringServices(_ health: HealthService) -> [RPCService] {
         let cache = traffic.cache
         return [
-            MonitorService(monitor: monitor, cluster: operations, cache: cache, health: health, containers: meter)
-                .service,
+            MonitorService(
+                monitor: monitor,
+                cluster: operations,
+                cache: cache,
+                health: health,
+                containers: meter,
+                permissions: control.permissions
+            ).service,
             DashboardService(
                 tokens: bearerTokens,
                 proxy: traffic.proxy,
@@ -43,17 +48,14 @@ extension DaemonParts {
         ]
     }
 
-    /// The services for nodes, networks, DNS and the store.
+    /// The services for nodes, networks, DNS and the proxy.
     private func clusterServices(_ health: HealthService) -> [RPCService] {
-        let (runtime, allowsForeign) = (runtime.runtime, context.configuration.foreignRecords)
-        return [
-            VersionService(runtime: runtime).service, health.service,
+        [
+            VersionService(runtime: runtime.runtime).service, health.service,
             ClusterService(
                 cluster: operations,
                 health: health,
-                runtime: runtime,
-                permissions: control.permissions,
-                cache: self.runtime.reconciler.cache,
+                cache: runtime.reconciler.cache,
                 tunnels: tunnels,
                 orchestrator: apps.context,
                 others: NodeMaintenanceMethods(
@@ -72,10 +74,9 @@ extension DaemonParts {
             NameserverService(
                 directory: disk.directory,
                 nameserver: network.nameserver,
-                allowsForeign: allowsForeign
+                allowsForeign: context.configuration.foreignRecords
             ).service,
-            proxyService.service, SchedulerService().service,
-            DatastoreService(store: disk.store, allowsForeignRecords: allowsForeign).service,
+            proxyService.service,
         ]
     }
 
@@ -84,15 +85,9 @@ extension DaemonParts {
     /// The services for apps and their replicas.
     private var appServices: [RPCService] {
         [
-            NodeService(
-                runtime: runtime.runtime,
-                port: runtime.port,
-                apps: apps,
-                permissions: control.permissions
-            ).service,
             applicationService.service,
             SecretService(applications: applicationService).service,
-            ImageService(keeper: runtime.images, permissions: control.permissions).service,
+            ImageService(keeper: runtime.images, backend: runtime.port, permissions: control.permissions).service,
             replicaService.service,
             JobService(
                 apps: apps,
@@ -147,8 +142,8 @@ extension DaemonParts {
                 history: monitor.meter,
                 hostPaths: network.files.hostPaths,
                 volumes: volumes,
-                admissions: control.access?.admissions,
-                rotation: control.access?.rotation
+                admissions: control.access.admissions,
+                rotation: control.access.rotation
             ).service,
         ]
     }

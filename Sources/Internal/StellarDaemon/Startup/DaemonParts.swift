@@ -37,11 +37,11 @@ struct DaemonParts: Sendable {
         let disk = try await StoreArea.open(context)
         let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
-        let operations = try cluster.operations(context, disk.store)
+        let operations = cluster.operations(context, disk.store)
         let traffic = traffic(context, disk: disk, network: network, operations: operations)
-        let leases = try cluster.leases(context, disk, operations)
+        let leases = cluster.leases(context, disk, operations)
         let runtime = RuntimeArea.make(context, disk, network, gossip: cluster.gossip, traffic: traffic, leases: leases)
-        let storeClients = try ClusterArea.storeClients(context, operations)
+        let storeClients = ClusterArea.storeClients(context, operations)
         disk.store.connect(storeClients)
         var parts = DaemonParts(
             context: context,
@@ -53,14 +53,9 @@ struct DaemonParts: Sendable {
             operations: operations,
             traffic: traffic,
             storeClients: storeClients,
-            control: AccessControl(
-                context,
-                AccessParts(context, operations, cache: traffic.cache, events: runtime.reconciler.events),
-                operations,
-                events: runtime.reconciler.events
-            ) { network.network.subnet },
+            control: AccessControl(context, operations, cache: traffic.cache, events: runtime.reconciler.events),
             monitor: monitor(context, agent: runtime.reconciler, traffic: traffic),
-            bearerTokens: BearerTokens(store: disk.store, cluster: context.identity?.own.cluster, clock: context.clock)
+            bearerTokens: BearerTokens(store: disk.store, cluster: context.identity.own.cluster, clock: context.clock)
         )
         parts.backups = BackupCoordinator(context: parts.backupContext)
         context.problems.register(.node) { [retirement = parts.backups?.retirement] in
@@ -90,17 +85,20 @@ struct DaemonParts: Sendable {
     private static func monitor(_ context: DaemonContext, agent: Reconciler, traffic: NodeTraffic) -> ClusterMonitor {
         let transport = CurlAlertTransport()
         context.resources.add { await transport.client.shutdown() }
+        let meter = NodeMeter(
+            agent: agent,
+            proxy: traffic.proxy,
+            namespace: context.configuration.namespace,
+            dataDirectory: context.configuration.dataDirectory,
+            clock: context.clock
+        )
+        context.problems.register(.node) { await meter.siteReports.problems }
+        context.warnings.register(.node) { await meter.siteReports.warnings }
         return ClusterMonitor(
             cluster: traffic.cluster,
             cache: traffic.cache,
             proxy: traffic.proxy,
-            meter: NodeMeter(
-                agent: agent,
-                proxy: traffic.proxy,
-                namespace: context.configuration.namespace,
-                dataDirectory: context.configuration.dataDirectory,
-                clock: context.clock
-            ),
+            meter: meter,
             events: agent.events,
             transport: transport
         )

@@ -26,9 +26,12 @@ struct GatewayService: ServiceLifecycle.Service {
         context = parts.context
         cache = parts.traffic.cache
         store = parts.disk.store
-        let rule = ClusterAuthorizer(rolesOnlyWith: parts.runtime.reconciler.events, logger: context.logger("api"))
         gateway = Gateway(
-            dispatcher: RPCDispatcher(services: services, authorizer: rule, requestCheck: RequestCheck()),
+            dispatcher: RPCDispatcher(
+                services: services,
+                authorizer: parts.control.authorizer,
+                requestCheck: RequestCheck()
+            ),
             backend: Backend(node: context.node.id, store: parts.disk.store, tokens: parts.bearerTokens),
             port: HostPort(context.configuration.gatewayAddress)?.port ?? 0
         )
@@ -101,13 +104,10 @@ struct GatewayService: ServiceLifecycle.Service {
         return hosts
     }
 
-    /// Only a secured cluster has API tokens and a CA.
     private func serveTLS() async {
-        guard let identity = context.identity, let address = HostPort(context.configuration.gatewayAddress) else {
-            return
-        }
+        guard let address = HostPort(context.configuration.gatewayAddress) else { return }
         let certificate = GatewayCertificate(
-            identity: identity,
+            identity: context.identity,
             hosts: { [address.host] + hosts },
             directory: context.configuration.stateDirectory
         )

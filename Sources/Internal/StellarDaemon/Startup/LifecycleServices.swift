@@ -9,7 +9,6 @@ import StellarRuntime
 import StellarState
 import StellarStore
 import StellarSystem
-import UnixSignals
 
 /// Runs the reconcile loop, and ends the commands that an earlier run left behind. Containers keep running when it
 /// stops.
@@ -50,11 +49,10 @@ struct StoreSynchronizationService: Service {
     var store: ReplicatedStore
     var gossip: NodeGossip
     var peers: StoreClients
-    var trust: StoreTrust
 
     func run() async throws {
-        await cancelWhenGracefulShutdown { await store.synchronize(gossip: gossip, peers: peers, trust: trust) }
-        if trust != .nobody { await store.handOver(to: peers) }
+        await cancelWhenGracefulShutdown { await store.synchronize(gossip: gossip, peers: peers) }
+        await store.handOver(to: peers)
     }
 }
 
@@ -96,26 +94,6 @@ struct APIService: Service {
                 await server.shutdown(grace: Self.grace)
             }
             try await group.waitForAll()
-        }
-    }
-}
-
-/// Reloads the TLS certificates on SIGHUP, and logs any errors. Changed files are also reloaded when a client connects.
-struct ReloadService: Service {
-    var server: RPCServer
-    var logger: Logger
-
-    func run() async throws {
-        for await _ in await UnixSignalsSequence(trapping: .sighup).cancelOnGracefulShutdown() {
-            do {
-                let found = try server.reloadCertificates()
-                logger.info(found ? "SIGHUP: reloaded the TLS files" : "SIGHUP: no TLS files to reload")
-            } catch {
-                logger.error(
-                    "SIGHUP: cannot load the TLS files; keeping the previous ones",
-                    metadata: ["error": "\(error)"]
-                )
-            }
         }
     }
 }

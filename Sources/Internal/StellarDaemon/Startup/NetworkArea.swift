@@ -143,7 +143,6 @@ struct NetworkArea: Sendable {
         var settings = ContainerNetworkConfiguration(
             nodeID: configuration.nodeID,
             subnet: nil,
-            peerAddress: configuration.grpcAddress,
             socket: configuration.socketPath
         )
         settings.bridge = configuration.bridge

@@ -31,7 +31,7 @@ final class NodeGossip: GossipBackend {
     /// - Throws: ``StartError``.
     init(
         _ configuration: DaemonConfiguration,
-        keyring: Keyring?,
+        keyring: Keyring,
         announcement: NodeAnnouncement,
         encode: @escaping @Sendable (NodeAnnouncement, WireAddress) throws -> [UInt8],
         accepts: @escaping @Sendable (Alive) -> Bool,
@@ -237,7 +237,7 @@ extension MemberStatus {
 
 extension DaemonConfiguration {
     /// - Throws: ``StartError`` for an invalid setting that ``validate()`` did not catch.
-    fileprivate func gossip(keyring: Keyring?) throws -> GossipNodeConfiguration {
+    fileprivate func gossip(keyring: Keyring) throws -> GossipNodeConfiguration {
         var gossip = GossipNodeConfiguration(name: self.nodeID)
         guard let bind = GossipEndpoint(self.clusterAddress), let advertise = GossipEndpoint(self.advertiseAddress)
         else {

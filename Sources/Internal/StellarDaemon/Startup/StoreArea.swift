@@ -15,18 +15,19 @@ struct StoreArea: Sendable {
     var directory: ServiceDirectory
     var leases: LeaseTable
 
-    /// Refuses a database that this version cannot read. Changes nothing.
-    static func checkFormat(_ configuration: DaemonConfiguration) throws {
+    /// Explains why this version cannot read the database; nil if it can. Changes nothing.
+    static func formatProblem(_ configuration: DaemonConfiguration) -> Finding? {
         do {
             try Schema.checkFormat(ofFile: "\(configuration.dataDirectory)/stellar.db")
+            return nil
         } catch {
-            guard error.code == .olderSchema else { throw error }
-            throw StartError(
-                "\(error.message). Nothing was changed. Use the earlier version to save your apps and volumes, "
-                    + "then start this version with an empty data directory, which removes the old containers. "
-                    + "See \"Move from a development version\" in Docs/Guides/Upgrading.md",
-                status: .badConfiguration
-            )
+            let advice =
+                error.code == .newerSchema
+                ? "Reinstall the newer version"
+                : "Use the earlier version to save your apps and volumes, then start this version with an empty data "
+                    + "directory, which removes the old containers. "
+                    + "See \"Move from a development version\" in Docs/Guides/Upgrading.md"
+            return .problem(error.message, advice)
         }
     }
 
@@ -70,7 +71,8 @@ struct StoreArea: Sendable {
     static func problems(of store: ReplicatedStore) -> [String] {
         let quarantined = store.snapshot().quarantined.count
         return [
-            quarantined == 0 ? nil : "\(quarantined) quarantined writes; accept or drop them: sctl cluster quarantine",
+            quarantined == 0
+                ? nil : "\(quarantined) quarantined writes; accept or drop them: \(Remedy("cluster", "quarantine"))",
             ClockCheck.problem(store.clockOffsets),
             ClockCheck.problem(lead: store.stampLead, absent: store.absentMembers), store.exchangeProblem,
         ].compactMap { $0 }

@@ -174,7 +174,7 @@ package struct ContainerdBackend: RuntimeBackend {
     private static func extensions(_ slot: Slot) -> [String: ContainerInfo.Document] {
         [
             ServiceExtension.key: .init(
-                typeURL: ServiceExtension.typeURL,
+                typeURL: ServiceExtension.key,
                 value: ServiceExtension.encode(slot.service)
             ),
             hashExtension: .init(
@@ -223,7 +223,7 @@ package struct ContainerdBackend: RuntimeBackend {
     /// Decodes each spec once, however many replicas have it.
     private static func observed(_ containers: [ContainerInfo]) -> [ObservedContainer] {
         let specs = containers.map { $0.extensions[ServiceExtension.key]?.value }
-        let decoded = Set(specs.compactMap(\.self)).map { ($0, try? ServiceExtension.decode($0).decodedSpec) }
+        let decoded = Set(specs.compactMap(\.self)).map { ($0, ServiceExtension.decode($0)) }
         let services = Dictionary(uniqueKeysWithValues: decoded).compactMapValues(\.self)
         return zip(containers, specs).map { container, spec in observed(container, of: spec.flatMap { services[$0] }) }
     }

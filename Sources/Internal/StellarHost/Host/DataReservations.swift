@@ -26,8 +26,8 @@ package final class DataReservations: Sendable {
                 throw StellarError(
                     .failedPrecondition,
                     "cannot run the default command of \(service): \(user) is using its data, and a second copy could "
-                        + "corrupt it. Specify another command (sctl run \(service) -- COMMAND), "
-                        + "or stop the service first: sctl stop \(service)"
+                        + "corrupt it. Specify another command (\(Remedy("run", service, "--", "COMMAND"))), "
+                        + "or stop the service first: \(Remedy("stop", service))"
                 )
             }
             try checkFree(replica)
@@ -58,7 +58,7 @@ package final class DataReservations: Sendable {
         }
         throw StellarError(
             .failedPrecondition,
-            "the data of \(replica) is in use by \"sctl run \(replica.app).\(replica.service)\"; stop that command first"
+            "the data of \(replica) is in use by \(Remedy("run", "\(replica.app).\(replica.service)")); stop that command first"
         )
     }
 }

@@ -109,9 +109,9 @@ package struct HostFiles: FilesBackend {
         try await blocking { try HostMounts.run { for path in paths { try hostPaths.check(path, for: user) } } }
     }
 
-    package func recordHostPaths(_ paths: [String], for user: HostPathUser, evidence: HostPathEvidence) async throws {
+    package func recordHostPaths(_ paths: [String], for user: HostPathUser) async throws {
         try await blocking {
-            try HostMounts.run { for path in paths { try hostPaths.record(path, for: user, evidence: evidence) } }
+            try HostMounts.run { for path in paths { try hostPaths.record(path, for: user) } }
         }
     }
 

@@ -17,8 +17,6 @@ package struct HostPathRecords: Sendable {
         var path: String
         var mountPoint: String
         var users: [HostPathUser]
-        /// Whether a process has run with the path on this mount. Otherwise its disk may have been missing at the time.
-        var isConfirmed = false
     }
 
     /// Only the latest users are kept, because apps such as previews come and go.
@@ -58,7 +56,7 @@ package struct HostPathRecords: Sendable {
         let real = Self.resolved(path)
         let record = read(path)
         // fstab may be out of date, so it counts only if neither the record nor the path's files show where the data is.
-        let isLocated = record?.isConfirmed == true || BindSources.hasContent(path) == true
+        let isLocated = record != nil || BindSources.hasContent(path) == true
         let expected = isLocated ? [] : MountTable.points(inFstab: ProcFile.read(fstab) ?? "")
         for point in expected where path.isPath(atOrBelow: point) || real.isPath(atOrBelow: point) {
             guard mounted.contains(Self.resolved(point)) else {
@@ -76,18 +74,12 @@ package struct HostPathRecords: Sendable {
         }
     }
 
-    /// See ``FilesBackend/recordHostPaths(_:for:evidence:)``.
-    func record(_ path: String, for user: HostPathUser, evidence: HostPathEvidence) throws {
-        // The daemon's startup avoids touching the path, which may be on a network share that hangs.
-        guard evidence == .start || read(path)?.users.contains(user) != true else { return }
-        guard Self.exists(path) || evidence != .service else { return }
+    /// See ``FilesBackend/recordHostPaths(_:for:)``.
+    func record(_ path: String, for user: HostPathUser) throws {
         let point = try mountPoints().filter(Self.resolved(path).isPath(atOrBelow:)).max { $0.count < $1.count } ?? "/"
         try Self.writeLock.withLock { _ in
             let old = read(path)
-            var new = old ?? Record(path: path, mountPoint: point, users: [])
-            // Only a start has checked that the recorded disk is mounted.
-            if evidence == .start { new.mountPoint = point }
-            if evidence == .start || evidence == .process { new.isConfirmed = true }
+            var new = Record(path: path, mountPoint: point, users: old?.users ?? [])
             if !new.users.contains(user) { new.users = new.users.suffix(Self.maximumUsers - 1) + [user] }
             guard new != old else { return }
             try Disk.makeDirectory(directory, mode: 0o700)

@@ -81,7 +81,7 @@ package struct HostProbes: ProbeBackend {
 
     /// A check's output as one short line, without secrets.
     private func summary(of words: String, for id: ContainerID) -> String {
-        let lines = words.split(whereSeparator: \.isNewline).map(String.init)
+        let lines = words.withoutRemedies.split(whereSeparator: \.isNewline).map(String.init)
         let line = (store?.maskingSecrets(of: id.app, in: lines) ?? lines).joined(separator: " / ")
         guard line.utf8.count > Self.shownBytes else { return line }
         // The start names the command and its exit status. The end usually has the error.

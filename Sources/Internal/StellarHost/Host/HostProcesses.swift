@@ -39,6 +39,10 @@ package struct HostProcesses: ProcessBackend {
         (ContainerCgroup(namespace: namespace, id: id.description).outOfMemoryKills() ?? 0) > 0
     }
 
+    package func reachedProcessLimit(_ id: ContainerID) -> UInt64? {
+        ContainerCgroup(namespace: namespace, id: id.description).reachedProcessLimit
+    }
+
     package func kill(_ id: ContainerID) {
         for process in ContainerCgroup(namespace: namespace, id: id.description).processes() where process > 1 {
             _ = Glibc.kill(process, SIGKILL)

@@ -37,7 +37,7 @@ package struct HostSecrets: Sendable {
     private static func waiting(_ id: ContainerID, for name: String) -> SlotFailure {
         let reason =
             "waiting for secret \(name), which was deleted or has not reached this node; "
-            + "to set it again: sctl secrets set \(id.app).\(name)"
+            + "to set it again: \(Remedy("secrets", "set", "\(id.app).\(name)"))"
         var failure = SlotFailure(id: id, code: .failedPrecondition, reason: reason)
         failure.isWaiting = true
         return failure

@@ -3,7 +3,7 @@ package import StellarAPI
 import StellarCore
 import StellarPeers
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarStore
 import SwiftProtobuf
 
@@ -15,13 +15,13 @@ extension ImageExchange {
     private static let maximumVersions = 8
 
     /// The name under which the requester may push an image.
-    func checkedTag(of start: ImagesPushStart) throws -> ImageReference {
+    func checkedTag(of start: ImagesPushStart, by requester: Requester) throws -> ImageReference {
         let app = start.owner
         if let app {
             if let problem = Name.problem(with: app) { throw StellarError(.invalidArgument, "app: \(problem)") }
-            try Requester.current.checkAccess(to: App(name: app))
-            try Requester.current.checkAccess(toExisting: cache.current.apps[app])
-        } else if !Requester.current.isAdmin {
+            try requester.checkAccess(to: App(name: app))
+            try requester.checkAccess(toExisting: cache.current.apps[app])
+        } else if !requester.isAdmin {
             let advice = "to push it for one app, add --app NAME"
             throw StellarError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
         }
@@ -30,7 +30,7 @@ extension ImageExchange {
         }
         let tags = cluster.store.entries(in: Tables.pushedImages, prefix: tag.domain + "/")
         guard tags.count < Self.maximumTags || cluster.store.contains(tag.description, in: Tables.pushedImages) else {
-            let advice = "remove some with sctl images prune"
+            let advice = "remove some with \(Remedy("images", "prune"))"
             throw StellarError(.resourceExhausted, "\(Self.maximumTags) images have already been pushed; \(advice)")
         }
         return tag
@@ -45,8 +45,8 @@ extension ImageExchange {
             .map { $0.key.pinned(to: $0.value.digest) }
     }
 
-    package func versions(for start: ImagesPushStart) async throws -> ImagesVersionsResponse {
-        let tag = try checkedTag(of: start)
+    package func versions(for start: ImagesPushStart, by requester: Requester) async throws -> ImagesVersionsResponse {
+        let tag = try checkedTag(of: start, by: requester)
         let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
         var response = ImagesVersionsResponse()
         for image in images(like: tag).prefix(Self.maximumVersions) {

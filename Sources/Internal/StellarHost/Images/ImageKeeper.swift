@@ -93,7 +93,7 @@ package final class ImageKeeper: PullSettings {
             $1.command.spec(given: cache.apps[$0])
         }
         for desired in Array(cache.apps.values) + store.rows(in: Tables.restorePoints).compactMap(\.value.definition) {
-            specs += [desired.pinned] + (desired.rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
+            specs += desired.releases.flatMap(\.specs)
         }
         for app in specs { usage.add(app) }
         return usage
@@ -104,14 +104,17 @@ package final class ImageKeeper: PullSettings {
         var usage = activeUsage()
         for (name, desired) in exchange.cache.current.apps {
             guard let previous = AppHistory(of: name, in: store).rollbackTarget(for: desired) else { continue }
-            usage.add(previous.app.pinned(to: previous.images))
+            usage.add(previous.pinned)
         }
         return usage
     }
 
-    /// The images of all apps: the active ones, and those of the whole history.
+    /// The images of all apps: the active ones, and those of all live releases.
     package func usage() -> ImageUsage {
         var usage = activeUsage()
+        let apps = exchange.cache.current.apps.keys
+        for spec in apps.compactMap(store.liveReleases).joined().flatMap(\.specs) { usage.add(spec) }
+        // The history also counts for an app that has a record that cannot be decoded.
         for entry in history() { usage.add(entry.image, app: entry.app) }
         return usage
     }
@@ -121,8 +124,8 @@ package final class ImageKeeper: PullSettings {
         let entries = store.entries(in: Tables.history)
         for entry in entries where revisions[entry.key]?.stamp != entry.stamp {
             guard let revision = Tables.history.row(entry)?.value else { continue }
-            let images = revision.app.pinned(to: revision.images).services.flatMap(\.requiredImages)
-            revisions[entry.key] = (entry.stamp, revision.app.name, images, revision.time)
+            let images = revision.release.pinned.services.flatMap(\.requiredImages)
+            revisions[entry.key] = (entry.stamp, revision.release.app.name, images, revision.time)
         }
         let keys = Set(entries.map(\.key))
         revisions = revisions.filter { keys.contains($0.key) }
@@ -142,9 +145,9 @@ package final class ImageKeeper: PullSettings {
         let ids = RevisionIDs(store)
         var missing: [String: Set<String>] = [:]
         for revision in AppHistory(of: app, in: store).revisions {
-            for name in revision.app.pinned(to: revision.images).services.flatMap(\.requiredImages) {
+            for name in revision.release.pinned.services.flatMap(\.requiredImages) {
                 guard let image = ImageReference(name), image.isPushed, image.digest != nil else { continue }
-                missing[image.description, default: []].insert(ids.id(for: revision.hash))
+                missing[image.description, default: []].insert(ids.id(for: revision.release.hash))
             }
         }
         guard !missing.isEmpty, let local = try? await runtime.images(withSizes: false) else { return [] }
@@ -307,15 +310,15 @@ package final class ImageKeeper: PullSettings {
             throw ImageError(
                 .tooLarge,
                 "the disk of node \(cluster.own.id) has too many files (\(disk.freeInodes) inodes left). "
-                    + "Find what uses them with sctl cluster health --disk"
+                    + "Find what uses them with \(Remedy("cluster", "health", "--disk"))"
             )
         }
         guard disk.freeBytes < required else { return }
         throw ImageError(
             .tooLarge,
             "node \(cluster.own.id) has \(HumanSize.format(disk.freeBytes)) of free disk space, but the image needs "
-                + "\(HumanSize.format(required)). Find what uses the disk with sctl cluster health --disk, and free some "
-                + "space, for example with sctl images prune"
+                + "\(HumanSize.format(required)). Find what uses the disk with \(Remedy("cluster", "health", "--disk")), and free some "
+                + "space, for example with \(Remedy("images", "prune"))"
         )
     }
 

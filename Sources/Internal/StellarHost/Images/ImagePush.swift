@@ -6,7 +6,7 @@ import StellarPeers
 import StellarRPC
 package import StellarRPCProtobuf
 package import StellarRuntime
-import StellarState
+package import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
@@ -35,12 +35,12 @@ package final class ImagePush: ContentSource {
     private var cluster: ClusterOperations { exchange.cluster }
 
     /// Stores the image on this node and on a second one, and points its tag to it.
-    package func run(_ start: ImagesPushStart) async throws {
-        let tag = try exchange.checkedTag(of: start)
+    package func run(_ start: ImagesPushStart, by requester: Requester) async throws {
+        let tag = try exchange.checkedTag(of: start, by: requester)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
         var image = tag.pinned(to: start.digest)
-        let isAdmin = Requester.current.isAdmin
+        let isAdmin = requester.isAdmin
         var options = PullOptions(platforms: exchange.platforms)
         options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
         options.makeRoom = { [keeper] in try await keeper.makeRoom(forLayers: $0) }

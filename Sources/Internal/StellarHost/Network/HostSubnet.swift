@@ -20,8 +20,8 @@ package struct HostSubnet: SubnetBackend {
     package func repair() async throws { try await network.repair() }
 
     package func link(at address: IPv4Address) async throws -> HostLink? {
-        try await Overlay.link(at: address).map { link, subnet in
-            HostLink(name: link.name, mtu: link.mtu, isConnected: link.isRunning, subnet: subnet)
+        try await Overlay.link(at: address).map { link in
+            HostLink(name: link.name, mtu: link.mtu, isConnected: link.isRunning)
         }
     }
 

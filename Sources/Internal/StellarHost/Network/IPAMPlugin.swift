@@ -31,39 +31,9 @@ package enum IPAMPlugin {
         _ = try? FileBytes.write(Array(text.utf8), to: descriptor)
     }
 
-    /// Connects to the daemon through its socket if that exists, and otherwise over TCP.
-    private static func connect(_ target: IPAMPluginRequest.Target) throws -> RPCClient {
+    private static func connect(_ target: IPAMPluginRequest.Target) -> RPCClient {
         let loop = MainThread.eventLoop ?? MultiThreadedEventLoopGroup.singleton.next()
-        if let socket = target.socket, access(socket, F_OK) == 0 {
-            return RPCClient(address: .unix(path: socket), eventLoopGroup: loop, logger: quiet)
-        }
-        guard let address = RPCAddress(target.peerAddress) else {
-            throw IPAMPluginFailure("peer_addr \"\(target.peerAddress)\" is not host:port")
-        }
-        return RPCClient(
-            address: address,
-            configuration: RPCClientConfiguration(tls: try security(target.tls)),
-            eventLoopGroup: loop,
-            logger: quiet
-        )
-    }
-
-    /// Builds the TLS settings for a TCP connection, using the same rules as sctl's options.
-    private static func security(_ tls: IPAMPluginRequest.TLS) throws -> RPCTLSConfiguration.Client? {
-        let files = ClientTLS(
-            certificate: tls.cert,
-            key: tls.key,
-            authorities: tls.ca,
-            skipVerification: tls.skipVerify ?? false
-        )
-        do throws(ClientTLS.Problem) {
-            return try files.configuration()
-        } catch {
-            switch error {
-            case .keyAlone: throw IPAMPluginFailure("IPAM config has key and no cert: add cert, or remove key")
-            case .keyMissing: throw IPAMPluginFailure("IPAM config has ca and cert and no key: add key, or remove cert")
-            }
-        }
+        return RPCClient(address: .unix(path: target.socket), eventLoopGroup: loop, logger: quiet)
     }
 
     /// Logs nothing: standard output is for the result, and callers quote standard error in their own errors.
@@ -82,9 +52,7 @@ package enum IPAMPlugin {
                 options: RPCCallOptions(timeout: deadline)
             )
         } catch let error as RPCError {
-            let fix =
-                error.tls == nil ? "" : " (IPAM config: socket, or cert, key, ca and skip_verify, as in sctl)"
-            throw IPAMPluginFailure("\(method.path): \(error)\(fix)")
+            throw IPAMPluginFailure("\(method.path): \(error)")
         }
     }
 
@@ -117,7 +85,7 @@ package enum IPAMPlugin {
         case .version:
             return IPAMPluginResult.versionText
         case .add(let target):
-            let client = try connect(target)
+            let client = connect(target)
             let subnet = try await subnet(client, of: target.nodeID)
             guard !subnet.isEmpty else {
                 return try IPAMPluginResult(version: target.version, address: "", subnet: "", nodeID: target.nodeID)
@@ -139,7 +107,7 @@ package enum IPAMPlugin {
                 nodeID: target.nodeID
             ).text
         case .check(let target):
-            let held = try await address(try connect(target), of: target)
+            let held = try await address(connect(target), of: target)
             guard !held.isEmpty else {
                 throw IPAMPluginFailure("container \(target.containerID) has no IP address on node \(target.nodeID)")
             }
@@ -150,10 +118,11 @@ package enum IPAMPlugin {
             }
             return ""
         case .delete(let target):
-            let client = try connect(target)
+            let client = connect(target)
             let held: String
             do {
                 held = try await address(client, of: target)
+                // why: the plugin's text
             } catch let error as IPAMPluginFailure where error.message.contains("NOT_FOUND") {
                 return ""
             }

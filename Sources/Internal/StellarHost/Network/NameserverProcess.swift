@@ -88,6 +88,13 @@ package struct NameserverProcess: Sendable {
     /// Serves until the daemon has started another nameserver, or the directory is removed.
     package func run() async throws {
         signal(SIGPIPE, SIG_IGN)
+        // Each forwarded query has its own socket, and a shell's usual soft limit is below the number that may wait.
+        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        var limit = rlimit()
+        if getrlimit(resource, &limit) == 0 {
+            limit.rlim_cur = limit.rlim_max
+            setrlimit(resource, &limit)
+        }
         let zone = LiveZone()
         let log = ZoneLogReader(path: files.zone, zone: zone)
         log.catchUp()

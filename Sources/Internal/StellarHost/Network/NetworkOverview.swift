@@ -38,7 +38,6 @@ package struct NetworkOverview: Sendable {
             message.claims.append(item)
         }
         for (claim, holder) in table.yielding { message.claims.append(item(claim, .disputed, holder.node)) }
-        message.added = outcome.routes.filter { $0.node == nil }.map(Self.route)
         return message
     }
 

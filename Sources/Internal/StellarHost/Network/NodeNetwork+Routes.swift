@@ -20,11 +20,6 @@ extension NodeNetwork {
         return local.lazy.compactMap { IPv4Address($0) }.first ?? settings.address ?? .tunnel(of: settings.node)
     }
 
-    /// The user-defined routes.
-    var addedRoutes: [AddedRoute] {
-        store.rows(in: Tables.routes).map(\.value)
-    }
-
     /// Publishes this node's IP address in the store, and updates the host's routes to match the status of all nodes.
     func applyRoutes() async throws {
         guard let subnet = move.hostSubnet else { return }
@@ -46,8 +41,7 @@ extension NodeNetwork {
             address: address,
             mtu: mtu,
             peers: peers(statuses),
-            claimed: storedClaims.filter { $0.node != settings.node }.map(\.subnet),
-            added: addedRoutes
+            claimed: storedClaims.filter { $0.node != settings.node }.map(\.subnet)
         )
         guard var plan else { return }
         plan.limitRoutes(to: await pathMTUs?.limits ?? [:])
@@ -55,8 +49,8 @@ extension NodeNetwork {
         guard !settings.overlay.isWireGuard else { return }
         var paths: [String: PathMTUMonitor.Path] = [:]
         for route in outcome.routes where route.problem == nil {
-            guard let node = route.node, let gateway = route.destination.gateway else { continue }
-            paths[node] = .init(address: gateway, nextHop: node)
+            guard let gateway = route.destination.gateway else { continue }
+            paths[route.node] = .init(address: gateway, nextHop: route.node)
         }
         await pathMTUs?.measure(paths, from: plan.source)
     }

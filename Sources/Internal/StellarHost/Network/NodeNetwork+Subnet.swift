@@ -38,7 +38,7 @@ extension NodeNetwork {
         return switch claims.standing {
         case .unclaimed:
             "node \(node) has no subnet yet because it is waiting for its peers; "
-                + "try again in a moment, or see sctl cluster health --verbose"
+                + "try again in a moment, or see \(Remedy("cluster", "health", "--verbose"))"
         case .confirming(let subnet):
             "subnet \(subnet) of node \(node) is not confirmed yet: the claim has not reached all live nodes; "
                 + "try again in a moment"

@@ -158,7 +158,7 @@ package actor NodeNetwork {
     /// Reconciles until the task is cancelled.
     package func run() async {
         let feeds = [
-            store.changes(in: Tables.subnets), store.changes(in: Tables.routes), store.changes(in: Tables.nodeNetwork),
+            store.changes(in: Tables.subnets), store.changes(in: Tables.nodeNetwork),
             store.changes(in: Tables.nodeAddresses),
         ]
         let losses = host.overlayLosses()

@@ -71,7 +71,7 @@ package actor PathMTUMonitor {
     }
 
     private func probe(_ nodes: [String], from source: IPv4Address) async throws {
-        guard let ceiling = try await Overlay.link(at: source)?.link.mtu else {
+        guard let ceiling = try await Overlay.link(at: source)?.mtu else {
             throw StellarError(.unavailable, "no interface has the address \(source)")
         }
         // The socket is closed between rounds, because it receives all pings to the address.

@@ -167,7 +167,10 @@ package actor ServiceAddresses {
                 if seen.insert(name).inserted { services.append((name, service.replicas == 0)) }
             }
         }
-        return services
+        // A removed service keeps its address while it runs, because its dependents may still be saving their work.
+        let leaving = named.keys.filter { !seen.contains($0) }.sorted()
+        let running = directory.reachable(leaving)
+        return services + leaving.filter { running[$0] != nil }.map { ($0, true) }
     }
 
     private func publish(_ addresses: [String: IPv4Address]) {

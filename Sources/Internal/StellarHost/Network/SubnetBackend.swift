@@ -53,6 +53,4 @@ package struct HostLink: Sendable, Hashable {
     var mtu: UInt32
     /// Whether the interface is up and has a carrier.
     var isConnected: Bool
-    /// The directly connected network.
-    package var subnet: IPv4Subnet?
 }

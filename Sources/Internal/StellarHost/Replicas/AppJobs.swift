@@ -26,7 +26,7 @@ package struct AppJobs {
         let replica = ContainerID(app: selection.app, service: try only(jobs, in: selection), replica: 0)
         guard let node = desired.assignment[replica] else {
             let name = "\(replica.app).\(replica.service)"
-            throw StellarError(.failedPrecondition, "\(name) is stopped; start it with: sctl start \(name)")
+            throw StellarError(.failedPrecondition, "\(name) is stopped; start it with: \(Remedy("start", name))")
         }
         return (replica, node)
     }
@@ -43,7 +43,7 @@ package struct AppJobs {
         }
         guard let match else {
             let name = "\(selection.app).\(service)"
-            let problem = number.map { "has no run \($0) (see: sctl jobs list \(name))" } ?? "has not run yet"
+            let problem = number.map { "has no run \($0) (see: \(Remedy("jobs", "list", name)))" } ?? "has not run yet"
             throw StellarError(.notFound, "\(name) \(problem)")
         }
         return match
@@ -77,7 +77,7 @@ package struct AppJobs {
     private func only(_ services: [String], in selection: Selection) throws(StellarError) -> String {
         guard let first = services.first else {
             let problem = selection.service == nil ? "has no jobs" : "is not a job"
-            throw StellarError(.notFound, "\(selection) \(problem) (see: sctl jobs list)")
+            throw StellarError(.notFound, "\(selection) \(problem) (see: \(Remedy("jobs", "list")))")
         }
         guard services.count == 1 else {
             let names = services.map { "\(selection.app).\($0)" }.joined(separator: ", ")

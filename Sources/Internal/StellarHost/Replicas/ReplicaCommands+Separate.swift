@@ -20,31 +20,35 @@ extension ReplicaCommands {
     func runSeparately(
         _ start: ReplicaExecStart,
         _ requests: Requests,
-        _ responses: Responses
+        _ responses: Responses,
+        by requester: Requester
     ) async throws {
         var start = start
-        let container = start.image.isEmpty ? try await container(likeThatOf: &start) : try container(of: start)
+        let container =
+            start.image.isEmpty
+            ? try await container(likeThatOf: &start, by: requester) : try container(of: start, by: requester)
         guard container.node == cluster.own.id else {
             start.node = container.node
             return try await cluster.relay(
                 StellarMethods.Replicas.exec,
                 to: container.node,
+                for: requester,
                 ReplicaExecRequest.with { $0.start = start },
                 requests,
                 responses
             )
         }
-        let reserved = try await reserveData(of: container, for: start)
+        let reserved = try await reserveData(of: container, for: start, by: requester)
         defer { if let reserved { reservations.release(reserved) } }
         let id = container.slot.id
         do {
             try await prepare(container.slot, responses)
-            try await volumes.using(container.volumes) { try await temporary.make(container.slot) }
+            try await volumes.using(container.volumes, by: requester) { try await temporary.make(container.slot) }
             if start.keepEntrypoint, !start.command.isEmpty {
                 let process = start.image.isEmpty ? container.slot.service.process : Service.Process()
                 start.command = try await entrypoint(of: id, with: process) + start.command
             }
-            try await run(start, id, requests, responses)
+            try await run(start, id, requests, responses, by: requester)
             await temporary.remove(id)
         } catch {
             await temporary.remove(id)
@@ -64,7 +68,11 @@ extension ReplicaCommands {
     /// Reserves the replica's data if the container runs the service's own command and can write to that data.
     ///
     /// - Returns: The replica to release afterwards, or nil if nothing was reserved.
-    private func reserveData(of container: Separate, for start: ReplicaExecStart) async throws -> ContainerID? {
+    private func reserveData(
+        of container: Separate,
+        for start: ReplicaExecStart,
+        by requester: Requester
+    ) async throws -> ContainerID? {
         let service = container.slot.service
         let written = service.volumes.filter { !$0.readOnly }
         guard start.command.isEmpty, !written.isEmpty || !service.writableFolders.isEmpty,
@@ -72,7 +80,7 @@ extension ReplicaCommands {
         else { return nil }
         let isShared = written.contains { $0.scope != .replica }
         // The keeper's lock keeps the service's other replicas from starting meanwhile.
-        try await volumes.using(container.volumes) {
+        try await volumes.using(container.volumes, by: requester) {
             try await reservations.reserve(replica, wholeService: isShared) {
                 try await runtime.containers(filters: []).filter(\.hasProcess).compactMap { ContainerID($0.id) }
             }
@@ -100,7 +108,7 @@ extension ReplicaCommands {
             let most = app.utf8.count + room - 1
             throw StellarError(
                 .invalidArgument,
-                "sctl run needs an app name of at most \(most) characters; use sctl exec, or rename the app"
+                "\(Remedy("run")) needs an app name of at most \(most) characters; use \(Remedy("exec")), or rename the app"
             )
         }
         var name = service.prefix(room)
@@ -115,7 +123,7 @@ extension ReplicaCommands {
         var volumes: [VolumeID] { slot.volumeOwner.map(slot.service.volumeIDs(of:)) ?? [] }
     }
 
-    private func container(of start: ReplicaExecStart) throws -> Separate {
+    private func container(of start: ReplicaExecStart, by requester: Requester) throws -> Separate {
         var image: ImageReference
         do {
             image = try ImageReference.parse(start.image)
@@ -123,10 +131,10 @@ extension ReplicaCommands {
             throw StellarError(.invalidArgument, error.description)
         }
         if let owner = image.owner {
-            try Requester.current.requireAdmin(because: "image \(image) belongs to app \(owner)")
+            try requester.requireAdmin(because: "image \(image) belongs to app \(owner)")
         }
         if let pushed = cluster.store.pushedImage(named: image, for: nil) {
-            image = pushed.tag.pinned(to: pushed.digest)
+            image = pushed.tag.pinned(to: pushed.image.digest)
         }
         let name = Name.suggestion(for: image.path.pathParts.last ?? "")
         // The container belongs to no app, and there may be one named "run".
@@ -139,13 +147,13 @@ extension ReplicaCommands {
     }
 
     /// Returns a temporary container with a service's settings, on the node of one of its replicas.
-    private func container(likeThatOf start: inout ReplicaExecStart) async throws -> Separate {
+    private func container(likeThatOf start: inout ReplicaExecStart, by requester: Requester) async throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
         guard let desired = search.cache.current.apps[selection.app] else {
             throw StellarError(.notFound, "application \(selection.app) not found")
         }
         // During a rollout, a replica may still run the previous spec.
-        try Requester.current.checkAccess(toExisting: desired)
+        try requester.checkAccess(toExisting: desired)
         let services = desired.app.services.map(\.name).filter { (selection.service ?? $0) == $0 }
         guard services.count == 1 else {
             throw StellarError(
@@ -162,7 +170,7 @@ extension ReplicaCommands {
         start.name = replica.description
         guard var service = form(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
-        try Requester.current.checkAccess(to: App(name: replica.app, services: [service]))
+        try requester.checkAccess(to: App(name: replica.app, services: [service]))
         // The image's own volumes stay with the replica, so that the command starts with the image's files there.
         service.volumes.removeAll(where: \.isOfImage)
         service.ports = []

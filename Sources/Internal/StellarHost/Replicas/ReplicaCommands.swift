@@ -6,7 +6,7 @@ package import StellarPeers
 package import StellarRPC
 package import StellarRPCProtobuf
 package import StellarRuntime
-import StellarState
+package import StellarState
 import SwiftProtobuf
 
 /// Implements `sctl exec`. The contacted node relays the call to the replica's node.
@@ -43,7 +43,12 @@ package struct ReplicaCommands: Sendable {
     }
 
     /// Runs a command until it exits. Cancelling the call terminates the command.
-    package func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
+    package func run(
+        _ requests: Requests,
+        _ responses: Responses,
+        _ call: RPCServerCall,
+        by requester: Requester
+    ) async throws {
         let caller = call.caller
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
@@ -52,22 +57,25 @@ package struct ReplicaCommands: Sendable {
         call.subject = start.image.isEmpty ? start.name : start.image
         try caller.checkApps(start.image.isEmpty ? [start.name] : [])
         guard !start.separate, start.image.isEmpty else {
-            return try await runSeparately(start, requests, responses)
+            return try await runSeparately(start, requests, responses, by: requester)
         }
         guard !start.command.isEmpty else {
             throw StellarError(
                 .invalidArgument,
-                "no command specified; to open a shell: sctl exec \(start.name) sh"
+                "no command specified; to open a shell: \(Remedy("exec", start.name, "sh"))"
             )
         }
         let replica = try search.find(start.name, on: start.node)
         // A shell in a container has all of the app's privileges.
-        try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
-        if replica.node == cluster.own.id { return try await run(start, replica.id, requests, responses) }
+        try requester.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
+        if replica.node == cluster.own.id {
+            return try await run(start, replica.id, requests, responses, by: requester)
+        }
         (start.name, start.node) = (replica.id.description, replica.node)
         try await cluster.relay(
             StellarMethods.Replicas.exec,
             to: replica.node,
+            for: requester,
             ReplicaExecRequest.with { $0.start = start },
             requests,
             responses
@@ -78,9 +86,10 @@ package struct ReplicaCommands: Sendable {
         _ start: ReplicaExecStart,
         _ id: ContainerID,
         _ requests: Requests,
-        _ responses: Responses
+        _ responses: Responses,
+        by requester: Requester
     ) async throws {
-        let authorize = { try await runtime.checkAccess(to: id, by: .current) }
+        let authorize = { try await runtime.checkAccess(to: id, by: requester) }
         let (requested, name) = (ContainerCommand(start), CommandName.next())
         try await runtime.withCommand(requested, in: id.description, as: name, authorize: authorize) { command in
             try await responses.send(.with { ($0.replica, $0.node) = ("\(id)", cluster.own.id) })

@@ -37,7 +37,12 @@ package struct ReplicaConnections: Sendable {
     }
 
     /// Returns when the replica closes the connection, or the call ends.
-    package func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
+    package func run(
+        _ requests: Requests,
+        _ responses: Responses,
+        _ call: RPCServerCall,
+        by requester: Requester
+    ) async throws {
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must specify the target to connect to")
@@ -48,12 +53,13 @@ package struct ReplicaConnections: Sendable {
             throw StellarError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
         }
         let replica = try separate(start) ?? search.find(start.name, on: start.node)
-        try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
+        try requester.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         guard replica.node == cluster.own.id else {
             (start.name, start.node) = (replica.id.description, replica.node)
             return try await cluster.relay(
                 StellarMethods.Replicas.forward,
                 to: replica.node,
+                for: requester,
                 ReplicaForwardRequest.with { $0.start = start },
                 requests,
                 responses
@@ -65,7 +71,7 @@ package struct ReplicaConnections: Sendable {
         guard let address else {
             throw StellarError(.failedPrecondition, "\(replica.id) has no IP address: its service has no network")
         }
-        try await runtime.checkAccess(to: replica.id, by: .current)
+        try await runtime.checkAccess(to: replica.id, by: requester)
         try await Self.connect(
             to: SocketAddress(ipAddress: "\(address)", port: Int(port)),
             of: "\(replica.id)",

@@ -23,7 +23,7 @@ package struct ReplicaSearch: Sendable {
         guard !names.isEmpty else { throw StellarError(.invalidArgument, "an app name is required") }
         return try names.map { name in
             guard let selection = Selection(name) else {
-                let advice = "names use lower case and hyphens instead of underscores, as shown by sctl ps"
+                let advice = "names use lower case and hyphens instead of underscores, as shown by \(Remedy("ps"))"
                 throw StellarError(
                     .invalidArgument,
                     "\(quoted(name)) is not APP, APP.SERVICE or APP.SERVICE.REPLICA; \(advice)"
@@ -55,7 +55,10 @@ package struct ReplicaSearch: Sendable {
             let found = running.min(by: { ($0.node == own ? 0 : 1, $0.id) < ($1.node == own ? 0 : 1, $1.id) })
         else {
             let place = node.isEmpty ? "" : " on \(node)"
-            throw StellarError(.failedPrecondition, "no running replica of \(name)\(place); see: sctl why \(name)")
+            throw StellarError(
+                .failedPrecondition,
+                "no running replica of \(name)\(place); see: \(Remedy("why", name))"
+            )
         }
         return found
     }

@@ -8,7 +8,7 @@ import StellarPeers
 import StellarRPC
 package import StellarRPCProtobuf
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarSystem
 import StellarTransfer
 import StellarVolumes
@@ -25,16 +25,18 @@ extension VolumeOperations {
     package func seed(
         _ start: VolumeSeedStart,
         from requests: RPCRequests<VolumeSeedRequest>,
-        to responses: RPCResponseWriter<VolumeSeedResponse>
+        to responses: RPCResponseWriter<VolumeSeedResponse>,
+        by requester: Requester
     ) async throws {
-        let (id, node) = try await apps.volumes.primary(named: start.name)
+        let (id, node) = try await apps.volumes(for: requester).primary(named: start.name)
         if start.action == .adopt {
-            try Requester.current.requireAdmin(because: "adopting a seed does not check its files")
+            try requester.requireAdmin(because: "adopting a seed does not check its files")
         }
         guard node == own else {
             return try await cluster.relay(
                 StellarMethods.Volumes.seed,
                 to: node,
+                for: requester,
                 .with { $0.start = start },
                 requests,
                 responses
@@ -55,7 +57,7 @@ extension VolumeOperations {
             )
             return
         }
-        try await keeper.withPrimary(id) {
+        try await keeper.withPrimary(id, by: requester) {
             let manifest = try await receiveManifest(start, requests, responses)
             let plan =
                 start.action == .adopt
@@ -86,7 +88,7 @@ extension VolumeOperations {
         _ responses: RPCResponseWriter<VolumeSeedResponse>
     ) async throws -> SeedManifest {
         guard start.manifestSize <= SeedStore.maximumManifestSize else {
-            let advice = "use a named volume, and fill it with sctl volumes import"
+            let advice = "use a named volume, and fill it with \(Remedy("volumes", "import"))"
             throw StellarError(
                 .resourceExhausted,
                 "the source of volume \(start.name) has too many files for \(own); \(advice)"
@@ -122,7 +124,8 @@ extension VolumeOperations {
         {
             let problem =
                 conflict.isObstacle ? "has a directory, a link or an open database in the way of" : "has just changed"
-            let advice = conflict.isObstacle ? "stop the service, and move it away with sctl run" : "deploy again"
+            let advice =
+                conflict.isObstacle ? "stop the service, and move it away with \(Remedy("run"))" : "deploy again"
             throw StellarError(
                 .aborted,
                 "volume \(start.name) \(problem) \(quoted(String(decoding: conflict.path, as: UTF8.self))); \(advice)"
@@ -153,13 +156,15 @@ extension VolumeOperations {
     package func ingest(
         _ start: VolumeIngestStart,
         from requests: RPCRequests<VolumeIngestRequest>,
-        to responses: RPCResponseWriter<VolumeIngestResponse>
+        to responses: RPCResponseWriter<VolumeIngestResponse>,
+        by requester: Requester
     ) async throws {
         guard let id = VolumeID(start.name) else { throw StellarError(.invalidArgument, "invalid volume name") }
         guard start.node.isEmpty || start.node == own else {
             return try await cluster.relay(
                 StellarMethods.Volumes.ingest,
                 to: start.node,
+                for: requester,
                 .with { $0.start = start },
                 requests,
                 responses

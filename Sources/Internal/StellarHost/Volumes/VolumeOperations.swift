@@ -8,7 +8,7 @@ package import StellarPeers
 import StellarRPC
 package import StellarRPCProtobuf
 import StellarRuntime
-import StellarState
+package import StellarState
 import StellarSystem
 package import StellarVolumes
 import SwiftProtobuf
@@ -73,20 +73,25 @@ package struct VolumeOperations: Sendable {
 
     package func backup(
         _ request: VolumeBackupRequest,
-        to responses: RPCResponseWriter<VolumeBackupResponse>
+        to responses: RPCResponseWriter<VolumeBackupResponse>,
+        by requester: Requester
     ) async throws {
-        let (id, node) = try await apps.volumes.backupSource(request.name, on: request.node.nonEmpty)
+        let (id, node) = try await apps.volumes(for: requester).backupSource(request.name, on: request.node.nonEmpty)
         guard node == own else {
-            return try await cluster.client(of: node).volumes.backup("\(id)", on: node, replaced: request.replaced) {
+            let client = try await cluster.client(of: node, for: requester)
+            return try await client.volumes.backup("\(id)", on: node, replaced: request.replaced) {
                 archive in
                 for try await response in archive { try await responses.send(response) }
             }
         }
         guard let status = try await keeper.disk.volumes(of: id.app).first(where: { $0.volume == id }) else {
-            throw StellarError(.notFound, "\(own) has no data for volume \(id) (see: sctl volumes list)")
+            throw StellarError(
+                .notFound,
+                "\(own) has no data for volume \(id) (see: \(Remedy("volumes", "list", id.app)))"
+            )
         }
         // The volume may be marked as privileged on disk before the store shows it.
-        try status.checkAccess(by: Requester.current)
+        try status.checkAccess(by: requester)
         let digest = try await host.pack(id, replaced: request.replaced) { bytes in
             try await responses.send(.with { $0.data = Data(bytes.readableBytesView) })
         }
@@ -97,17 +102,25 @@ package struct VolumeOperations: Sendable {
     package func restore(
         _ start: VolumeRestoreStart,
         from requests: RPCRequests<VolumeRestoreRequest>,
-        to responses: RPCResponseWriter<VolumeRestoreResponse>
+        to responses: RPCResponseWriter<VolumeRestoreResponse>,
+        by requester: Requester
     ) async throws {
-        let (id, node) = try await apps.volumes.restoreTarget(start.name, on: start.node.nonEmpty)
+        let (id, node) = try await apps.volumes(for: requester).restoreTarget(start.name, on: start.node.nonEmpty)
         guard node == own else {
             var first = VolumeRestoreRequest()
             first.start.name = "\(id)"
             first.start.node = node
             first.start.size = start.size
-            return try await cluster.relay(StellarMethods.Volumes.restore, to: node, first, requests, responses)
+            return try await cluster.relay(
+                StellarMethods.Volumes.restore,
+                to: node,
+                for: requester,
+                first,
+                requests,
+                responses
+            )
         }
-        try await keeper.restore(id, size: start.size) { token in
+        try await keeper.restore(id, size: start.size, by: requester) { token in
             var iterator = requests.makeAsyncIterator()
             try await host.unpack(id, token: token) { try await iterator.next()?.content.map(ArchivePart.init) }
         }

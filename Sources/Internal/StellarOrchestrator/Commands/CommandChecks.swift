@@ -16,26 +16,13 @@ struct CommandChecks {
     }
 
     /// The checks that come before placement, in a dry run and in a real one.
-    ///
-    /// - Parameter secrets: the names of the secrets that the command uploads.
-    func check(
-        _ command: AppCommand,
-        expecting version: Int?,
-        uploading secrets: [String],
-        at stage: Stage
-    ) async throws {
+    func check(_ request: ChangeRequest, at stage: Stage) async throws {
+        let (command, secrets) = (request.command, request.secrets.values.keys)
         let current = context.cache.current.apps[command.app]
-        try checkAccess(for: command)
-        try checkVersion(of: command.app, in: current, is: version)
-        if case .scale(let name, 1...) = command, let current,
-            let service = current.app.service(named: try current.scalableService(name)),
-            !current.services.contains(where: { $0.name == service.name })
-        {
-            // Another app may have taken the host names of a service that was removed with `sctl rm`.
-            try await checkConflicts(of: App(name: command.app, services: [service]))
-        }
+        try checkAccess(for: request)
+        try checkVersion(of: command.app, in: current, is: request.expectedVersion)
         guard let spec = command.spec(given: current) else { return }
-        try command.extent.check(spec, over: current)
+        try command.extent.check(spec, over: current, under: context.policy)
         var problems = Problems()
         await problems.collect { try await checkCanRun(spec) }
         if stage != .beforeImport {
@@ -51,7 +38,59 @@ struct CommandChecks {
             }
         }
         try problems.check()
-        try await VolumeCommands(context: context).inspectSeededVolumes(of: spec)
+        try await VolumeCommands(context: context, requester: request.requester).inspectSeededVolumes(of: spec)
+    }
+
+    /// Plans a command on this node's current view of the cluster, and makes every check that needs no I/O.
+    ///
+    /// A dry run calls this once, and a real run for each placement that it tries.
+    func plan(
+        _ request: ChangeRequest,
+        from current: DesiredApp?,
+        digests: [String: String] = [:],
+        _ placement: PlacementInput
+    ) throws -> ChangePlan {
+        let command = request.command
+        let inputs = AppCommand.Inputs(
+            digests: digests,
+            placement: placement,
+            now: context.clock.unixSeconds,
+            isRestricted: !request.requester.isAdmin,
+            stamp: context.nextStamp(of: command.app),
+            policy: context.policy
+        )
+        let plan = try ChangePlan(for: command, from: current, with: inputs) { id in
+            current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
+        }
+        try recheck(plan, for: request)
+        return plan
+    }
+
+    /// The checks whose result can change while a command pulls images or makes a backup. A real run repeats them just
+    /// before it commits.
+    func recheck(_ plan: ChangePlan, for request: ChangeRequest) throws {
+        let command = request.command
+        try checkAccess(for: request)
+        try checkVersion(of: command.app, in: plan.before, is: request.expectedVersion)
+        guard let next = plan.after else { return }
+        let removed = plan.before?.release.app.services.map(\.name).filter {
+            plan.before?.override(of: $0).isRemoved == true
+        }
+        switch command {
+        case .delete, .changeGroup, .stop: return
+        case .restore(_, let step):
+            if step.definition != nil, step.attempt == nil { try Problems(claims(of: next.app)).check() }
+            return
+        // Bringing back a removed service is like deploying it.
+        case .scale, .start:
+            let revived = next.services.filter { removed?.contains($0.name) == true }
+            guard !revived.isEmpty else { break }
+            try request.requester.checkAccess(toExisting: plan.before)
+            try Problems(claims(of: App(name: command.app, services: revived))).check()
+        case .deploy, .update, .rollback, .changeSecret:
+            try Problems(claims(of: App(name: command.app, services: next.services))).check()
+        }
+        try checkVolumes(of: next, replacing: plan.before, allowsEmpty: request.allowsEmptyVolumes)
     }
 
     /// Makes the scheduler's checks for a command that will not reach the scheduler.
@@ -79,26 +118,23 @@ struct CommandChecks {
         let wanted = expected == 0 ? "a new app" : "version \(expected)"
         throw AppError(
             .aborted,
-            "\(app) \(state), but this deploy expects \(wanted); look at the changes (sctl history \(app)), and try again"
+            "\(app) \(state), but this deploy expects \(wanted); look at the changes (\(Remedy("history", app))), and try again"
         )
     }
 
     /// Throws if the user's role does not allow the app specs and volumes that the command touches. The API layer has
     /// already checked that the role may call the method.
-    func checkAccess(for command: AppCommand) throws {
-        let requester = Requester.current
+    func checkAccess(for request: ChangeRequest) throws {
+        let (command, requester) = (request.command, request.requester)
         guard !requester.isAdmin else { return }
         let (cache, store) = (context.cache.current, context.store)
         let current = cache.apps[command.app]
         switch command {
         case .scale, .stop, .start: return
         case .restore: return try requester.requireAdmin(because: "a restore replaces data")
-        case .rollout, .changeGroup: return try requester.checkAccess(toExisting: current)
-        case .addReplica(let id, let service, _):
-            let app = App(name: id.app, services: [service])
-            try requester.checkAccess(to: app)
-            return try requester.checkClaims(of: app, among: cache.apps)
-        case .deploy, .update, .rollback, .changeSecret, .delete: break
+        case .changeGroup: return try requester.checkAccess(toExisting: current)
+        case .rollback(let release): for spec in release.specs { try requester.checkAccess(to: spec) }
+        case .deploy, .update, .changeSecret, .delete: break
         }
         let spec = command.spec(given: current)
         if let spec {
@@ -134,7 +170,7 @@ struct CommandChecks {
             throw AppError(
                 .failedPrecondition,
                 "a restore of \(point.app) did not finish, so its volumes may be empty. Run it again, or undo it: "
-                    + "sctl backups restore \(point.app) --undo. To use the volumes as they are, add --allow-empty-volumes"
+                    + "\(Remedy("backups", "restore", point.app, "--undo")). To use the volumes as they are, add --allow-empty-volumes"
             )
         }
         try next.checkKeepsData(
@@ -162,7 +198,7 @@ struct CommandChecks {
         throw AppError(
             .failedPrecondition,
             "volume \(app.name).\(volume.name) does not exist, and needs the files of \(volume.source). If you renamed it, rename it back. "
-                + "Otherwise run sctl deploy in the project (in an exported app file, remove \"seed\" first)"
+                + "Otherwise run \(Remedy("deploy")) in the project (in an exported app file, remove \"seed\" first)"
         )
     }
 
@@ -188,7 +224,7 @@ struct CommandChecks {
         }
         for image in service.requiredImages {
             guard let owner = ImageReference(image)?.owner, owner != app else { continue }
-            let advice = "push it for this app with: sctl images push IMAGE --app \(app)"
+            let advice = "push it for this app with: \(Remedy("images", "push", "IMAGE", "--app", app))"
             throw AppError(.permissionDenied, "image \(image) belongs to app \(owner); \(advice)")
         }
         guard service.build == nil else {
@@ -202,16 +238,9 @@ struct CommandChecks {
 
     /// Throws if another app already uses one of the app's host names, or if a node or the proxy would reject its settings.
     func checkConflicts(of app: App) async throws {
-        var problems = Problems()
-        let members = await context.members()
-        if let objection = FeatureLevel.objection(to: app, among: members) {
+        var problems = Problems(claims(of: app))
+        if let objection = FeatureLevel.objection(to: app, among: await context.members()) {
             problems.add(.failedPrecondition, objection)
-        }
-        if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
-            problems.add(
-                .alreadyExists,
-                "host name \(host) is already used by app \(holder); choose another name, or change that app"
-            )
         }
         if let place = ProxyRoutes.placeWithTwoSettings(of: app) {
             problems.add(
@@ -220,22 +249,19 @@ struct CommandChecks {
             )
         }
         if problems.isEmpty { await problems.collect { try await context.environment.checkProxySettings(of: app) } }
-        let others = context.cache.current.apps.values
-        if let objection = NetworkOwners(others).objection(to: app) { problems.add(.alreadyExists, objection) }
-        if let objection = PortTable.objection(to: app, among: others, front: context.environment.proxyPorts) {
-            problems.add(.alreadyExists, objection)
-        }
         try problems.check()
     }
-}
 
-extension App {
-    /// Whether two revisions have the same services, apart from their replica counts.
-    func hasSameSpecs(as other: App) -> Bool {
-        services.elementsEqual(other.services) { service, otherService in
-            var scaled = service
-            scaled.replicas = otherService.replicas
-            return scaled == otherService
-        }
+    /// An error for each host name, network or port of the app that another app has.
+    private func claims(of app: App) -> [AppError] {
+        let others = context.cache.current.apps.values
+        let objections = [
+            ProxyRoutes.holder(of: app, among: others).map {
+                "host name \($0) is already used by app \($1); choose another name, or change that app"
+            },
+            NetworkOwners(others).objection(to: app),
+            PortTable.objection(to: app, among: others, front: context.environment.proxyPorts),
+        ]
+        return objections.compactMap { $0.map { AppError(.alreadyExists, $0) } }
     }
 }

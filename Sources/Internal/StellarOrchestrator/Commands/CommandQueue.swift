@@ -18,7 +18,7 @@ final class CommandQueue: Sendable {
 
     struct Entry {
         let ticket: Ticket
-        let record: PendingCommand.Record
+        let request: ChangeRequest
         var stage = Stage.waiting
         fileprivate(set) var cancellationReason: String?
     }
@@ -29,9 +29,9 @@ final class CommandQueue: Sendable {
     private let lastNumber = Atomic<UInt64>(0)
 
     /// Adds a command. The caller must ``remove(_:)`` it.
-    func add(_ record: PendingCommand.Record) -> Ticket {
-        let ticket = Ticket(app: record.command.app, number: lastNumber.wrappingAdd(1, ordering: .relaxed).newValue)
-        entries.withLock { $0[ticket.app, default: []].append(Entry(ticket: ticket, record: record)) }
+    func add(_ request: ChangeRequest) -> Ticket {
+        let ticket = Ticket(app: request.command.app, number: lastNumber.wrappingAdd(1, ordering: .relaxed).newValue)
+        entries.withLock { $0[ticket.app, default: []].append(Entry(ticket: ticket, request: request)) }
         return ticket
     }
 
@@ -82,15 +82,15 @@ final class CommandQueue: Sendable {
 }
 
 extension CommandQueue.Entry {
-    /// Whether a later command of the current requester cancels this one. Only a delete of the app or a different deploy does.
-    func isSuperseded(by later: PendingCommand.Record, given current: DesiredApp?) -> Bool {
+    /// Whether a later command cancels this one. Only a delete of the app or a different deploy does.
+    func isSuperseded(by later: ChangeRequest, given current: DesiredApp?) -> Bool {
         guard later.expectedVersion == nil else { return false }
-        let spec = record.command.spec(given: current)
-        if let spec, (try? Requester.current.checkAccess(to: spec)) == nil { return false }
-        if later.command == .delete(ticket.app) { return record.command.isDeploy || stage != .waiting }
+        let spec = request.command.spec(given: current)
+        if let spec, (try? later.requester.checkAccess(to: spec)) == nil { return false }
+        if later.command == .delete(ticket.app) { return request.command.isDeploy || stage != .waiting }
         // A deploy keeps the effect of other commands, such as a stop, so it cancels one only if that holds it up.
-        guard later.command.isWholeDeploy, record.command.isDeploy || stage == .slow else { return false }
+        guard later.command.isWholeDeploy, request.command.isDeploy || stage == .slow else { return false }
         return spec?.withoutSecretVersions != later.command.spec(given: current)?.withoutSecretVersions
-            || later.backsUp == false && record.backsUp != false
+            || later.backsUp == false && request.backsUp != false
     }
 }

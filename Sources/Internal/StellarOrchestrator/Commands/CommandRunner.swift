@@ -10,8 +10,8 @@ import StellarSystem
 /// dispatches that to the nodes involved. Once the revision is written, the command survives a crash: nodes that were not
 /// reached get it from the store.
 package struct CommandRunner: Sendable {
-    /// What a command without batches must wait for.
-    private typealias Started = (replicas: [ContainerID], goal: RolloutMonitor.Goal)
+    /// What a command without batches must wait for, and whether its release has yet to work.
+    private typealias Started = (replicas: [ContainerID], goal: RolloutMonitor.Goal, isUnproven: Bool)
 
     private let context: OrchestratorContext
     private let rollouts: RolloutController
@@ -33,66 +33,39 @@ package struct CommandRunner: Sendable {
     /// If an image cannot be pulled, nothing changes. If a replica fails to start, the others go on and the agent retries it. A
     /// new app is deleted again if none of its replicas started.
     ///
-    /// - Parameters:
-    ///   - files: the content of the spec's files, by digest. Content that the app already has may be left out.
-    ///   - secrets: the values of secrets that the deploy uploads.
-    ///   - pulls: which image tags a deploy looks up again.
-    ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
-    ///   - expectedVersion: refuses the command unless the app is at this version; 0 if it must not exist.
-    ///   - backsUp: whether a deploy backs up the app first; nil does so if a new image may migrate its data.
-    ///   - commit: the source of a deploy, for the history.
-    ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
-    ///   - watchesStartup: whether new replicas must keep running for a while, as in a rollout.
-    /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
-    /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
+    /// - Returns: the app's latest command afterwards; nil for a delete that only cancelled a pending deploy.
+    /// - Throws: ``AppError``, also if the rollout was rolled back, stopped or superseded.
     @discardableResult
-    package func run(
-        _ command: AppCommand,
-        files: [String: [UInt8]] = [:],
-        secrets: SecretInput = SecretInput(),
-        pulls: ImagePulls = ImagePulls(),
-        allowsEmptyVolumes: Bool = false,
-        expectedVersion: Int? = nil,
-        backsUp: Bool? = nil,
-        commit: GitCommit? = nil,
-        waitsUntilReady: Bool = true,
-        watchesStartup: Bool = false,
-        _ progress: @escaping ProgressHandler
-    ) async throws -> AppVersion.Write? {
+    package func run(_ request: ChangeRequest, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write?
+    {
+        let command = request.command
         // An unauthorized user must not cancel a pending deploy. This is checked again below, with the app's latest records.
-        try checks.checkAccess(for: command)
-        let record = PendingCommand.Record(
-            command: command,
-            requester: Requester.current.name,
-            isRestricted: !Requester.current.isAdmin,
-            allowsEmptyVolumes: allowsEmptyVolumes,
-            pulls: pulls,
-            expectedVersion: expectedVersion,
-            backsUp: backsUp,
-            commit: commit
-        )
-        let uploaded = Array(secrets.values.keys)
-        let ticket = pending.queue.add(record)
+        try checks.checkAccess(for: request)
+        let ticket = pending.queue.add(request)
         defer { pending.queue.remove(ticket) }
-        let hasCancelled = try await cancelSupersededCommands(by: record, ticket: ticket, progress)
+        let hasCancelled = try await cancelSupersededCommands(by: request, ticket: ticket, progress)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
             let updates = ImageUpdateCheck(context: context)
-            let write = try await updates.reportingWarnings(about: command, pulls: pulls, to: progress) {
+            let write = try await updates.reportingWarnings(about: command, pulls: request.pulls, to: progress) {
                 try await rollouts.watching(command, progress) {
                     let result: (write: AppVersion.Write?, started: Started?) = try await context.withApp(command.app) {
                         defer { pending.queue.remove(ticket) }
                         try pending.queue.checkNotCancelled(ticket)
-                        try await checks.check(command, expecting: expectedVersion, uploading: uploaded, at: .run)
-                        if let spec = command.newSpec { try await save(files, of: spec) }
-                        var record = record
-                        record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
+                        try await checks.check(request, at: .run)
+                        if let spec = command.spec(given: nil) {
+                            try await AppFiles(app: spec.name, store: context.store)
+                                .save(for: spec, uploads: request.files, clock: context.clock)
+                        }
+                        var request = request
+                        request.command = try await SecretCommands(context: context).prepare(
+                            command,
+                            input: request.secrets
+                        )
                         switch command {
                         case .delete where hasCancelled && cache.apps[command.app] == nil: return (nil, nil)
-                        case .delete: return (try await delete(command, progress), nil)
-                        case .rollout:
-                            return (try await commitWithoutScheduling(command, progress).records.version.command, nil)
-                        default: return try await execute(record, ticket: ticket, progress)
+                        case .delete: return (try await delete(request, progress), nil)
+                        default: return try await execute(request, ticket: ticket, progress)
                         }
                     }
                     started = result.started
@@ -100,87 +73,97 @@ package struct CommandRunner: Sendable {
                 }
             }
             // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
-            guard waitsUntilReady, let started else { return write }
-            var monitor = RolloutMonitor(context: context, progress: progress)
-            let failure = try await monitor.wait(
-                for: started.replicas,
-                areWatched: watchesStartup,
-                of: command.app,
-                until: started.goal,
-                after: write
-            )
-            if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
+            guard let started, let write else { return write }
+            try await recordingFailure(of: command, write, isUnproven: started.isUnproven) {
+                var monitor = RolloutMonitor(context: context, progress: progress)
+                let failure = try await monitor.wait(
+                    for: started.replicas,
+                    areWatched: request.watchesStartup,
+                    of: command.app,
+                    until: started.goal,
+                    after: write
+                )
+                if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
+            }
             if started.goal == .serving { context.writer.logSuccess(of: command.app) }
             return write
         }
     }
 
-    private func save(_ files: [String: [UInt8]], of spec: App) async throws {
-        try await AppFiles(app: spec.name, store: context.store).save(for: spec, uploads: files, clock: context.clock)
+    @discardableResult
+    package func run(
+        _ command: AppCommand,
+        by requester: Requester,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write? {
+        try await run(ChangeRequest(command, by: requester), progress)
     }
 
-    /// Computes the app's state before and after a command, without changing anything.
-    package func dryRun(
-        _ command: AppCommand,
-        files: [String: [UInt8]] = [:],
-        secrets: [String] = [],
-        emptySecrets: Set<String> = [],
-        pulls: ImagePulls = ImagePulls(),
-        allowsEmptyVolumes: Bool = false,
-        expectedVersion: Int? = nil,
-        backsUp: Bool? = nil,
-        isBeforeImport: Bool = false
-    ) async throws -> CommandPreview {
-        let current = await latest(command.app)
-        try await checks.check(
-            command,
-            expecting: expectedVersion,
-            uploading: secrets,
-            at: isBeforeImport ? .beforeImport : .dryRun
-        )
-        let command = try SecretCommands(context: context).preview(command, uploading: secrets, empty: emptySecrets)
-        if let spec = command.newSpec {
-            try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
+    /// Runs a step of a command that has no rollout. If the step fails and the release is unproven, the deploy has stopped.
+    private func recordingFailure(
+        of command: AppCommand,
+        _ write: AppVersion.Write,
+        isUnproven: Bool,
+        _ step: () async throws -> Void
+    ) async throws {
+        do { try await step() } catch  where isUnproven && !Task.isCancelled {
+            var error = AppError(of: error)
+            guard error.outcome == nil, let version = cache.versions[command.app], version.command == write,
+                var desired = cache.apps[command.app], let first = desired.assignment.entries.first?.slot
+            else { throw error }
+            // The other lines are the replica's output, which not every role may read.
+            let failure = DeployFailure(
+                .stopped,
+                of: first.run(0),
+                because: String(error.message.prefix { $0 != "\n" })
+            )
+            desired.release.stop = Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: false)
+            desired.lastFailure = failure
+            try await context.writer.writeStatus(desired, after: version, isWatched: true)
+            error.outcome = .stopped
+            throw error
         }
-        let digests = try await images.digests(for: command, given: current, pulls: pulls, isDryRun: true) { _ in }
-        let inputs = AppCommand.Inputs(
-            digests: digests,
-            placement: await context.scheduler.input(for: command.app, spec: command.spec(given: current)),
-            now: context.clock.unixSeconds,
-            isRestricted: false
-        )
-        let next = try command.apply(to: current, with: inputs)
-        if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
-        if let next {
+    }
+
+    /// Plans a command, without changing anything.
+    ///
+    /// - Parameter emptySecrets: the names of the request's secrets whose values are empty.
+    package func dryRun(
+        _ request: ChangeRequest,
+        emptySecrets: Set<String> = [],
+        isBeforeImport: Bool = false
+    ) async throws -> ChangePlan {
+        var request = request
+        let current = await latest(request.command.app)
+        try await checks.check(request, at: isBeforeImport ? .beforeImport : .dryRun)
+        let command = try SecretCommands(context: context)
+            .preview(request.command, uploading: request.secrets.values.keys, empty: emptySecrets)
+        request.command = command
+        if let spec = command.spec(given: nil) {
+            try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: request.files)
+        }
+        let digests = try await images.digests(for: command, given: current, pulls: request.pulls, isDryRun: true) {
+            _ in
+        }
+        let placement = await context.scheduler.input(for: command.app, spec: command.spec(given: current))
+        var plan = try checks.plan(request, from: current, digests: digests, placement)
+        if let next = plan.after {
             try await context.scheduler.checkPorts(of: next, since: current, isBeforeImport: isBeforeImport)
         }
-        var preview = try CommandPreview(
-            from: current,
-            running: next.flatMap { running(current, before: $0, command) } ?? current,
-            to: next,
-            isDeploy: command.spec(given: current) != nil,
-            extent: command.extent,
-            placement: inputs.placement
-        )
-        preview.ports = await context.portChanges(from: current, to: next)
-        preview.warnings = await ImageUpdateCheck(context: context).warnings(
-            about: command,
-            pulls: pulls,
-            isDryRun: true
-        )
-        if let next, command.isDeployOrUpdate {
-            preview.warnings += command.notes(given: current) + command.warnings(given: next)
-            preview.warnings += next.groupChanges(since: current, among: await context.nodes())
-            preview.backupReason = try context.reasonToBackUp(current, before: next, choice: backsUp)
+        plan.ports = await context.portChanges(from: current, to: plan.after)
+        plan.warnings =
+            await ImageUpdateCheck(context: context).warnings(about: command, pulls: request.pulls, isDryRun: true)
+            + plan.warnings
+        if let next = plan.after, command.isDeployOrUpdate {
+            plan.warnings += next.groupChanges(since: current, among: await context.nodes())
+            plan.backupReason = try context.reasonToBackUp(
+                current,
+                before: next,
+                choice: request.backsUp,
+                by: request.requester
+            )
         }
-        return preview
-    }
-
-    /// The current state without the finished replicas that a deploy of `target` replaces.
-    private func running(_ current: DesiredApp?, before target: DesiredApp, _ command: AppCommand) -> DesiredApp? {
-        current?.retiring(before: target, rerunsUnchanged: command.occasion == .requested) { id in
-            current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
-        }
+        return plan
     }
 
     /// The app's state, after fetching its latest records from its witnesses.
@@ -189,85 +172,30 @@ package struct CommandRunner: Sendable {
         return cache.apps[app]
     }
 
-    /// The spec that the current requester deploys in place of `app`; see `Requester.confining(_:replacing:)`.
-    package func confining(_ app: App) async -> App {
-        guard !Requester.current.apps.isEmpty else { return app }
-        return Requester.current.confining(app, replacing: await latest(app.name))
-    }
-
-    /// The command that cancels an app's rollout; nil if none is in progress.
-    package func undoCommand(for name: String) async -> AppCommand? {
-        await latest(name)?.rollout == nil ? nil : .rollout(name, .undo)
+    /// The spec that `requester` deploys in place of `app`; see `Requester.confining(_:replacing:)`.
+    package func confining(_ app: App, for requester: Requester) async -> App {
+        guard !requester.apps.isEmpty else { return app }
+        return requester.confining(app, replacing: await latest(app.name))
     }
 
     /// Builds the command that rolls an app back.
     ///
-    /// - Parameter version: the revision's number, or at least four digits of its id. If empty, the last revision that was
-    ///   fully deployed before the current one.
+    /// - Parameter version: the release's number, or at least four digits of its id. If empty, see
+    ///   ``AppHistory/rollbackTarget(for:)``.
     package func rollbackCommand(for name: String, to version: String) async throws -> AppCommand {
         guard let desired = await latest(name) else { throw AppError.notFound(name) }
-        let ids = RevisionIDs(context.store)
         let history = AppHistory(of: name, in: context.store)
-        var matches = history.revisions.filter { String($0.number) == version }
-        if version.isEmpty {
-            matches = history.rollbackTarget(for: desired).map { [$0] } ?? []
-        } else if matches.isEmpty, version.count >= 4 {
-            matches = history.revisions.filter { ids.id(for: $0.hash).hasPrefix(version) }
+        guard version.isEmpty else {
+            return .rollback(try history.release(version, replacing: desired, ids: RevisionIDs(context.store)))
         }
-        guard let target = matches.first else {
-            let problem = version.isEmpty ? "no earlier version" : "no version \(version) (see: sctl history \(name))"
-            throw AppError(.notFound, "\(name) has \(problem)")
+        // The user means the version that the app is leaving, not the one before it.
+        guard desired.rollout?.update?.isRollback != true, desired.rollout?.phase.failure?.ending != .rolledBack else {
+            throw AppError(.failedPrecondition, "\(name) is already rolling back (see: \(Remedy("why", name)))")
         }
-        let candidates = Set(matches.map { ids.id(for: $0.hash) }).sorted()
-        guard candidates.count == 1 else {
-            throw AppError(
-                .invalidArgument,
-                "\(version) matches several versions; use one of these ids: \(candidates.joined(separator: ", "))"
-            )
+        guard let target = history.rollbackTarget(for: desired) else {
+            throw AppError(.notFound, "\(name) has no earlier version that worked (see: \(Remedy("history", name)))")
         }
-        guard candidates[0] != ids.id(of: desired) || desired.rollout != nil else {
-            throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
-        }
-        guard !target.hasSameCode(as: desired) || desired.rollout != nil else {
-            let advice = "A rollback keeps those; to change one: sctl secrets set \(name).NAME"
-            throw AppError(
-                .failedPrecondition,
-                "version \(target.number) of \(name) differs only in the values of secrets. \(advice)"
-            )
-        }
-        // A rollback runs no steps, so it must not be a way around one that failed.
-        guard target.failure.isEmpty || target.app.services.allSatisfy({ $0.deployRuns.isEmpty }) else {
-            throw AppError(
-                .failedPrecondition,
-                "version \(target.number) of \(name) failed, and a rollback would skip its pre_start steps and jobs. "
-                    + "To try it again, deploy it"
-            )
-        }
-        return .rollback(target.app, images: target.images, revision: String(target.number))
-    }
-
-    /// Resumes this node's commands that were interrupted by a daemon restart. Runs until cancelled.
-    func resumePending() async {
-        await pending.run { command in context.jobs.submit { await resume(command) } }
-    }
-
-    private func resume(_ interrupted: PendingCommand) async {
-        let name = interrupted.command.app
-        let summary = interrupted.command.summary(given: cache.apps[name])
-        context.logger.notice("resuming an interrupted command", metadata: ["app": "\(name)", "command": "\(summary)"])
-        do {
-            try await Requester.$current.withValue(Requester(name: interrupted.record.requester)) {
-                try await context.withApp(name) {
-                    guard pending.interrupted()[name] == interrupted else { return }
-                    _ = try await execute(interrupted.record, ticket: pending.queue.add(interrupted.record)) { _ in }
-                }
-            }
-        } catch {
-            context.logger.warning(
-                "the command failed",
-                metadata: ["app": "\(name)", "reason": "\(StellarError(of: error).message)"]
-            )
-        }
+        return .rollback(target)
     }
 
     /// Cancels the earlier commands whose result a new one would discard, so that it need not wait for their pulls or backups.
@@ -275,14 +203,14 @@ package struct CommandRunner: Sendable {
     ///
     /// - Returns: whether a command was cancelled.
     private func cancelSupersededCommands(
-        by record: PendingCommand.Record,
+        by request: ChangeRequest,
         ticket: CommandQueue.Ticket,
         _ progress: @escaping ProgressHandler
     ) async throws -> Bool {
-        let (command, name) = (record.command, record.command.app)
+        let (command, name) = (request.command, request.command.app)
         let current = cache.apps[name]
         let earlier = pending.queue.commands(before: ticket)
-        let superseded = earlier.filter { $0.isSuperseded(by: record, given: current) }
+        let superseded = earlier.filter { $0.isSuperseded(by: request, given: current) }
         if !superseded.isEmpty, command.isDeploy, let spec = command.spec(given: current) {
             // An invalid deploy must not abort a valid one.
             do {
@@ -290,7 +218,7 @@ package struct CommandRunner: Sendable {
                 _ = try await images.digests(
                     for: command,
                     given: current,
-                    pulls: record.pulls ?? ImagePulls(),
+                    pulls: request.pulls,
                     progress
                 )
             } catch {
@@ -301,7 +229,7 @@ package struct CommandRunner: Sendable {
             command.isDeploy ? "superseded by a newer deploy of \(name)" : "app \(name) was deleted during this command"
         for entry in superseded { pending.queue.cancel(entry.ticket, because: reason) }
         if superseded.count < earlier.count {
-            progress(SlotProgress(.note("Waiting for an earlier command (see: sctl why \(name))."), app: name))
+            progress(SlotProgress(.note("Waiting for an earlier command (see: \(Remedy("why", name)))."), app: name))
         }
         return !superseded.isEmpty
     }
@@ -309,50 +237,52 @@ package struct CommandRunner: Sendable {
     // MARK: Commands that start replicas
 
     private func execute(
-        _ record: PendingCommand.Record,
+        _ request: ChangeRequest,
         ticket: CommandQueue.Ticket,
         _ progress: @escaping ProgressHandler
     ) async throws -> (write: AppVersion.Write?, started: Started?) {
-        try await pending.publishing(record, ticket: ticket) {
-            let (previous, desired, records) = try await scheduleAndCommit(record, progress)
+        try await pending.publishing(request.command, ticket: ticket) {
+            let (previous, desired, records) = try await scheduleAndCommit(request, progress)
             let overcommit = desired.rolledOut.overcommitWarnings(since: previous, among: Array(cache.apps.values)) {
                 context.store.capacity(of: $0)
             }
             let groups =
-                record.command.isDeploy ? desired.groupChanges(since: previous, among: await context.nodes()) : []
-            for warning in record.command.warnings(given: desired) + overcommit + groups {
+                request.command.isDeploy ? desired.groupChanges(since: previous, among: await context.nodes()) : []
+            for warning in request.command.warnings(given: desired) + overcommit + groups {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
-            let hasSpec = record.command.spec(given: previous) != nil
-            var before = previous?.rollout
-            before?.fallback = nil
-            let leavesRollout = desired.rollout == before || desired.rollout?.state == .paused
-            guard desired.rollout == nil || leavesRollout && !hasSpec else {
-                return (records.version.command, nil)
-            }
+            let hasSpec = request.command.spec(given: previous) != nil
+            let write = records.version.command
+            guard desired.rollout == nil || request.command.scope == .override else { return (write, nil) }
             let plan = AppPlan(from: previous, to: desired)
             // A deploy or restore answers for all of the app's replicas, and a scale or start only for the ones that it adds.
-            let isWholeApp = hasSpec || record.command.endsRestore
+            let isWholeApp = hasSpec || request.command.endsRestore
             let ids = plan.steps.filter { isWholeApp ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
-                .filter { record.command.extent.includes($0.service) }
+                .filter { request.command.extent.includes($0.service) }
             let monitored = Set(ids.filter { desired.app.service(named: $0.service)?.job == nil })
             let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
-            let unreachable = try await dispatch(
-                records,
-                plan,
-                isNewApp: previous == nil,
-                record.command.occasion,
-                report
-            )
-            try await restartFinished(of: record.command.extent.services ?? [], in: plan, of: desired, report)
+            let isUnproven =
+                previous == nil && hasSpec
+                || previous?.release.stop != nil && hasSpec && request.command.settlesConflicts
+            var unreachable: Set<ContainerID> = []
+            try await recordingFailure(of: request.command, write, isUnproven: isUnproven) {
+                unreachable = try await dispatch(
+                    records,
+                    plan,
+                    isNewApp: previous == nil,
+                    for: request,
+                    report
+                )
+            }
+            try await restartFinished(of: request.command.extent.services ?? [], in: plan, of: desired, report)
             // A replica whose node is away starts later. That matters only if its service has no other.
             let reached = Set(ids.filter { !unreachable.contains($0) }.map(\.service))
             let replicas = ids.filter { !unreachable.contains($0) || !reached.contains($0.service) }
-            let deploys = record.command.isDeploy || record.command.isRollback || record.command.endsRestore
+            let deploys = request.command.isDeploy || request.command.isRollback || request.command.endsRestore
             let addsReplicas = !hasSpec && !ids.isEmpty && desired.rollout == nil
-            return (records.version.command, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready))
+            return (write, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready, isUnproven))
         }
     }
 
@@ -373,126 +303,115 @@ package struct CommandRunner: Sendable {
     }
 
     private func scheduleAndCommit(
-        _ record: PendingCommand.Record,
+        _ request: ChangeRequest,
         _ progress: @escaping ProgressHandler
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp, records: AppRecords) {
-        let (command, name) = (record.command, record.command.app)
+        let (command, name) = (request.command, request.command.app)
         if case .restore = command {
             // A restore has placed its replicas, and must be able to end even if an image cannot be pulled.
-            let (previous, desired, records) = try await commitWithoutScheduling(command, progress)
+            let (previous, desired, records) = try await commitWithoutScheduling(request, progress)
             guard let desired else { throw AppError.notFound(name) }
             return (previous, desired, records)
         }
         let start = cache.versions[name]?.command
         let digests = try await pending.unlessSuperseded(name, since: start) {
-            try await images.digests(
-                for: command,
-                given: cache.apps[name],
-                pulls: record.pulls ?? ImagePulls(),
-                progress
-            )
+            try await images.digests(for: command, given: cache.apps[name], pulls: request.pulls, progress)
         }
         var backup: (id: String, of: String?)?
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
-            try checks.checkVersion(of: name, in: previous, is: record.expectedVersion)
             try pending.checkNotSuperseded(name, since: start)
-            var desired = try await pending.unlessSuperseded(name, since: start) {
-                try await schedule(record, from: previous, digests: digests, progress)
+            let (plan, scheduled) = try await pending.unlessSuperseded(name, since: start) {
+                try await schedule(request, from: previous, digests: digests, progress)
             }
+            var desired = scheduled
             // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
             if command.isDeployOrUpdate,
-                let reason = try context.reasonToBackUp(previous, before: desired, choice: record.backsUp)
+                let reason = try context.reasonToBackUp(
+                    previous,
+                    before: desired,
+                    choice: request.backsUp,
+                    by: request.requester
+                )
             {
-                if backup == nil || backup?.of != previous?.revisionHash {
+                if backup == nil || backup?.of != previous?.release.hash {
                     let id = try await pending.unlessSuperseded(name, since: start) {
-                        try await context.backUp(name, reason: reason, progress)
+                        try await context.backUp(name, reason: reason, for: request.requester, progress)
                     }
-                    backup = (id, previous?.revisionHash)
-                    let advice =
-                        previous.map { " " + $0.advice(about: id) } ?? ""
+                    backup = (id, previous?.release.hash)
+                    let advice = previous.map { " " + $0.advice(about: id) } ?? ""
                     progress(SlotProgress(.note("Made backup \(id).\(advice)"), app: name))
                 }
                 if let previous { desired.deployBackup = previous.backupOfUnfinishedDeploy ?? backup?.id }
             }
-            if let previous, desired.rollout != nil {
-                let services = previous.longRunningServices(
-                    in: desired.app,
-                    store: context.store,
-                    now: context.clock.unixSeconds
-                )
-                if desired.canRollBack { desired.rollout?.longRunning = services }
-                desired.failingRoutes = await EndpointCheck(context: context).failingRoutes(
-                    of: previous,
-                    before: desired
-                )
-            }
-            // Check permissions again: while this command was pulling images, an admin may have deployed a privileged
-            // revision of the app from another node.
-            if let previous, !previous.app.hasSameSpecs(as: desired.app) {
-                try Requester.current.checkAccess(toExisting: previous)
-            }
+            if let previous, command.scope != .override { await noteWhatWorks(in: previous, for: &desired) }
+            // A command that builds on the current version must not displace a deploy that the witnesses know.
+            if command.scope == .version, !command.isWholeDeploy { _ = await context.witnesses.confirmUpToDate(name) }
             let peers = await context.nodes().filter { !$0.isSelf && $0.isAvailable }.map(\.id)
             try pending.checkNotSuperseded(name, since: start, peers: peers)
+            guard cache.versions[name] == basis else { continue }
+            try checks.recheck(plan, for: request)
             // Write the revision even if it equals the current one, so that it overrides any different revision on an
             // unreachable node.
-            if let records = try await context.writer.write(desired, for: command, from: record.commit, after: basis) {
+            if let records = try await context.writer.write(
+                desired,
+                for: command,
+                by: request.requester,
+                from: request.commit,
+                after: basis
+            ) {
                 return (previous, desired, records)
             }
         }
         throw AppError.tooManyConflicts(name)
     }
 
-    /// Places the app, pulls its images, and tells the user about any downtime. Returns the state with the first batch.
+    /// Records in a new rollout what worked before it, and so must keep working.
+    private func noteWhatWorks(in previous: DesiredApp, for desired: inout DesiredApp) async {
+        guard var rollout = desired.rollout else { return }
+        if var update = rollout.update {
+            update.longRunning = previous.longRunningServices(
+                in: desired.app,
+                status: context.store.status(of:on:),
+                now: context.clock.unixSeconds
+            )
+            rollout.phase = .updating(update)
+        }
+        rollout.failingRoutes = await EndpointCheck(context: context).failingRoutes(of: previous, before: desired)
+        desired.rollout = rollout
+    }
+
+    /// Plans the command, pulls its images, and tells the user about any downtime.
+    ///
+    /// - Returns: the plan, and its first state with what the pulls have revealed about the images.
     private func schedule(
-        _ record: PendingCommand.Record,
+        _ request: ChangeRequest,
         from previous: DesiredApp?,
         digests: [String: String],
         _ progress: @escaping ProgressHandler
-    ) async throws -> DesiredApp {
-        let command = record.command
-        let name = command.app
-        let spec = command.spec(given: previous)
-        // A partial deploy keeps the services of `previous`, which another user may have changed since the first check.
-        if let spec { try command.extent.check(spec, over: previous) }
-        var downtime: [String: String]?
-        var finalState: DesiredApp?
-        let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) {
-            placement in
-            let now = context.clock.unixSeconds
-            let inputs = AppCommand.Inputs(
-                digests: digests,
-                placement: placement,
-                now: now,
-                isRestricted: record.isRestricted
-            )
-            guard let target = try command.apply(to: previous, with: inputs) else {
-                throw AppError.notFound(name)
+    ) async throws -> (ChangePlan, DesiredApp) {
+        let name = request.command.app
+        let spec = request.command.spec(given: previous)
+        var latest: ChangePlan?
+        let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) { placement in
+            let plan = try checks.plan(request, from: previous, digests: digests, placement)
+            if let risk = plan.migrationRisk, !request.allowsMigratedData {
+                throw AppError(
+                    .failedPrecondition,
+                    "\(name) was not changed, because \(risk). If the earlier version can read that data, repeat the rollback with sctl, and confirm it"
+                )
             }
-            try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
-            finalState = target
-            guard spec != nil else { return target }
-            let running = running(previous, before: target, command)
-            let first = try target.firstBatch(
-                from: running,
-                placement,
-                runsSteps: !command.isRollback,
-                extent: command.extent
-            )
-            downtime = try? CommandPreview.downtime(
-                from: running,
-                to: target,
-                inBatches: first.rollout != nil,
-                placement: placement
-            )
+            latest = plan
+            guard let first = plan.first else { throw AppError.notFound(name) }
             return first
         }
-        for (service, reason) in (downtime ?? [:]).sorted(by: { $0.key < $1.key })
+        guard let plan = latest else { throw AppError.notFound(name) }
+        for (service, reason) in plan.downtime.sorted(by: { $0.key < $1.key })
         where spec?.service(named: service) != nil {
             progress(SlotProgress(.note("Downtime for \(name).\(service): \(reason)."), app: name))
         }
-        await context.announcePorts(from: previous, to: finalState, progress)
-        return scheduled
+        await context.announcePorts(from: previous, to: plan.after, progress)
+        return (plan, scheduled)
     }
 
     /// - Returns: the replicas whose nodes could not be reached.
@@ -500,10 +419,11 @@ package struct CommandRunner: Sendable {
         _ records: AppRecords,
         _ plan: AppPlan,
         isNewApp: Bool,
-        _ occasion: Occasion,
+        for request: ChangeRequest,
         _ progress: @escaping ProgressHandler
     ) async throws -> Set<ContainerID> {
-        let outcome = await context.dispatcher.apply(records, plan, on: Set(plan.nodes), occasion, progress)
+        let (nodes, occasion, requester) = (Set(plan.nodes), request.command.occasion, request.requester)
+        let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion, by: requester, progress)
         try context.dispatcher.checkNotSuperseded(outcome, app: records.app)
         guard let error = SlotFailure.error(outcome.failures, withLog: true) else { return outcome.unreachable }
         for step in plan.steps
@@ -519,9 +439,14 @@ package struct CommandRunner: Sendable {
         // caused by the daemon shutting down, and the next start retries the replicas.
         if isNewApp, !hasRun, !Task.isCancelled, let version = cache.versions[records.app],
             version.command == records.version.command,
-            let tombstone = try await context.writer.write(nil, for: .delete(records.app), after: version)
+            let tombstone = try await context.writer.write(
+                nil,
+                for: .delete(records.app),
+                by: requester,
+                after: version
+            )
         {
-            _ = await context.dispatcher.apply(tombstone, plan, on: Set(plan.nodes), .noticed) { _ in }
+            _ = await context.dispatcher.apply(tombstone, plan, on: nodes, .noticed, by: requester) { _ in }
         }
         throw error
     }
@@ -529,34 +454,89 @@ package struct CommandRunner: Sendable {
     // MARK: Commands that need no new images
 
     private func commitWithoutScheduling(
-        _ command: AppCommand,
+        _ request: ChangeRequest,
         _ progress: ProgressHandler
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
-        let result = try await context.writer.commit(command)
+        let result = try await context.writer.commit(request)
         await context.announcePorts(from: result.previous, to: result.desired, progress)
         return result
     }
 
     /// Deletes an app, service or replica, and returns once every reachable node has removed the affected containers.
-    private func delete(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write {
-        let name = command.app
+    private func delete(
+        _ request: ChangeRequest,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write {
+        let (command, name) = (request.command, request.command.app)
         let members = await context.nodes().map(\.id)
         // If the app does not exist yet but its first deploy is pending, write a tombstone to cancel that deploy. It may be
-        // running on another node, or waiting to resume on this one after a restart.
+        // running on another node.
         if command == .delete(name), cache.apps[name] == nil,
             context.store.pendingCommands(on: members, cache)[name] != nil,
-            let tombstone = try await context.writer.write(nil, for: command, after: cache.versions[name])
+            let tombstone = try await context.writer.write(
+                nil,
+                for: command,
+                by: request.requester,
+                after: cache.versions[name]
+            )
         {
             return tombstone.version.command
         }
-        let (previous, desired, records) = try await commitWithoutScheduling(command, progress)
+        let (previous, desired, records) = try await commitWithoutScheduling(request, progress)
         let plan = AppPlan(from: previous, to: desired)
         let nodes = plan.steps.filter { $0.action == .remove }.map(\.node) + (previous?.moves.values.map(\.from) ?? [])
-        let outcome = await context.dispatcher.apply(records, plan, on: Set(nodes), .noticed, progress)
+        let outcome = await context.dispatcher.apply(
+            records,
+            plan,
+            on: Set(nodes),
+            .noticed,
+            by: request.requester,
+            progress
+        )
         try context.dispatcher.checkNotSuperseded(outcome, app: name)
         if let error = SlotFailure.error(outcome.failures, withLog: false) {
             throw AppError(error.code, "\(error.message); Stellar will keep trying to remove it")
         }
         return records.version.command
+    }
+}
+
+extension AppHistory {
+    /// The release that a user has named by its number or id, as the target of a rollback.
+    fileprivate func release(_ version: String, replacing desired: DesiredApp, ids: RevisionIDs) throws -> Release {
+        let name = desired.name
+        var matches = revisions.filter { String($0.number) == version }
+        if matches.isEmpty, version.count >= 4 {
+            matches = revisions.filter { ids.id(for: $0.release.hash).hasPrefix(version) }
+        }
+        guard let target = matches.first(where: \.failure.isEmpty) ?? matches.first else {
+            throw AppError(.notFound, "\(name) has no version \(version) (see: \(Remedy("history", name)))")
+        }
+        let candidates = Set(matches.map { ids.id(for: $0.release.hash) }).sorted()
+        guard candidates.count == 1 else {
+            throw AppError(
+                .invalidArgument,
+                "\(version) matches several versions; use one of these ids: \(candidates.joined(separator: ", "))"
+            )
+        }
+        if desired.rollout == nil, desired.release.stop == nil, target.release.hasSameCode(as: desired.release) {
+            guard target.release.hash != desired.release.hash else {
+                throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
+            }
+            let advice = "A rollback keeps those; to change one: \(Remedy("secrets", "set", "\(name).NAME"))"
+            throw AppError(
+                .failedPrecondition,
+                "version \(target.number) of \(name) differs only in the values of secrets. \(advice)"
+            )
+        }
+        // A rollback runs no steps, so it must not be a way around one that failed.
+        guard target.failure.isEmpty || target.release.app.services.allSatisfy({ $0.deployRuns.isEmpty }) else {
+            throw AppError(
+                .failedPrecondition,
+                "version \(target.number) of \(name) failed, and a rollback would skip its pre_start steps and jobs. "
+                    + "To try it again, deploy it"
+            )
+        }
+        return target.release
     }
 }

@@ -19,20 +19,9 @@ extension DesiredApp {
 
     /// Tells the user what a backup of this state is good for.
     func advice(about backup: String) -> String {
-        let lacksData = app.services.contains { service in
-            service.volumes.contains { !$0.readOnly && !service.backsUp(VolumeID(app: app.name, name: $0.name)) }
-                || service.dataMounts.contains { !$0.isReadOnly }
-        }
-        return lacksData
-            ? "To see which data it leaves out: sctl backups list \(backup)"
-            : "To undo this deploy with its data: sctl rollback \(app.name) --with-data"
-    }
-
-    /// The ``deployBackup``, if the app is stuck between two versions. The data may then be migrated already, so a deploy that
-    /// corrects this has the same backup to go back to.
-    var backupOfUnfinishedDeploy: String? {
-        guard let deployBackup, let old = rollout?.former.first, rollout?.isFirstDeploy == false else { return nil }
-        return hasSameCode(as: old.app, images: old.images) && !hasFailedRollback ? nil : deployBackup
+        app.backsUpAllData
+            ? "To undo this deploy with its data: \(Remedy("rollback", name, "--with-data"))"
+            : "To see which data it leaves out: \(Remedy("backups", "list", backup))"
     }
 }
 
@@ -40,17 +29,25 @@ extension OrchestratorContext {
     /// Why a deploy must back up the app first; nil if it need not.
     ///
     /// - Parameter choice: true for `--backup`, and false for `--no-backup`.
-    func reasonToBackUp(_ previous: DesiredApp?, before next: DesiredApp, choice: Bool?) throws -> String? {
+    func reasonToBackUp(
+        _ previous: DesiredApp?,
+        before next: DesiredApp,
+        choice: Bool?,
+        by requester: Requester
+    ) throws -> String? {
         guard choice != false else { return nil }
         guard let settings = store.backupSettings else {
             guard choice == true else { return nil }
-            throw AppError(.failedPrecondition, "--backup needs a backup location; run: sctl backups setup URL")
-        }
-        // Without the schedule, nothing deletes old backups.
-        if choice == true, settings.isOff, !Requester.current.isAdmin {
             throw AppError(
                 .failedPrecondition,
-                "--backup needs the admin role while backups are off; an admin can turn them on with: sctl backups setup URL"
+                "--backup needs a backup location; run: \(Remedy("backups", "setup", "URL"))"
+            )
+        }
+        // Without the schedule, nothing deletes old backups.
+        if choice == true, settings.isOff, !requester.isAdmin {
+            throw AppError(
+                .failedPrecondition,
+                "--backup needs the admin role while backups are off; an admin can turn them on with: \(Remedy("backups", "setup", "URL"))"
             )
         }
         let name = next.app.name
@@ -72,19 +69,22 @@ extension OrchestratorContext {
     }
 
     /// Backs up an app that is about to be deployed, and returns the backup's id.
-    func backUp(_ app: String, reason: String, _ progress: ProgressHandler) async throws -> String {
+    func backUp(
+        _ app: String,
+        reason: String,
+        for requester: Requester,
+        _ progress: ProgressHandler
+    ) async throws -> String {
         progress(SlotProgress(.note("Backing up \(app) first, \(reason)."), app: app))
         do {
             guard let backUp = appBackup.withLock({ $0 }) else { throw AppError(.unavailable, "the node is starting") }
-            // The user gets no access to the backup, so the deploy role is enough.
-            return try await Requester.$current.withValue(Requester()) {
-                try await backUp(app) { progress(SlotProgress(.note($0), app: app)) }
-            }
+            return try await backUp(app) { progress(SlotProgress(.note($0), app: app)) }
         } catch  where !Task.isCancelled {
             // The cause can name the storage's address and user.
             let cause =
-                Requester.current.isAdmin
-                ? ": \(StellarError(of: error).message)" : " (an admin can see why with: sctl backups run \(app))"
+                requester.isAdmin
+                ? ": \(StellarError(of: error).message)"
+                : " (an admin can see why with: \(Remedy("backups", "run", app)))"
             throw AppError(
                 .failedPrecondition,
                 "\(app) was not changed, because its backup failed\(cause). "

@@ -13,10 +13,10 @@ extension Orchestrator {
         guard !kept.isEmpty else { return spec.app }
         func conflict(_ reason: String) -> AppError {
             let names = kept.map { "\(spec.app.name).\($0.name)" }.joined(separator: ", ")
-            let advice = "Enable the profile, or remove the service with: sctl rm \(spec.app.name).SERVICE"
+            let advice = "Enable the profile, or remove the service with: \(Remedy("rm", "\(spec.app.name).SERVICE"))"
             return AppError(.failedPrecondition, "cannot keep \(names) from an inactive profile: \(reason). \(advice)")
         }
-        if current.becomesPrivileged(with: spec.app) {
+        if current.becomesPrivileged(with: spec.app, under: context.policy) {
             throw conflict("the app becomes privileged, so an admin must deploy all of its services")
         }
         var app = spec.app
@@ -26,18 +26,12 @@ extension Orchestrator {
 }
 
 extension DesiredApp {
-    /// Services share volumes and secrets, so an app that becomes privileged must not keep code that no admin has chosen.
-    func becomesPrivileged(with spec: App) -> Bool {
-        let needsAdmin = Requester.current.policy.needsAdmin(containerOf:)
-        return spec.services.contains(where: needsAdmin) && !app.services.contains(where: needsAdmin)
-    }
-
     /// The deployed services that `spec` lists as inactive, in a form that a deploy leaves alone.
     fileprivate func inactiveServices(of spec: AppSpec, status: (ContainerID, String) -> ReplicaStatus?) -> [Service] {
         let active = Set(spec.app.services.map(\.name))
         let names = spec.inactiveServices.intersection(services.map(\.name)).subtracting(active)
         // With a digest in its name, an image is not resolved again.
-        return pinned.services.filter { names.contains($0.name) }.map { service in
+        return release.pinned.services.filter { names.contains($0.name) }.map { service in
             var service = service
             // Otherwise a changed or removed dependency would invalidate the app.
             service.dependsOn = service.dependsOn.filter { name, _ in
@@ -46,7 +40,8 @@ extension DesiredApp {
             }
             // A deploy starts finished replicas again, which a tool such as a database reset must not do unasked.
             let replicas = assignment.entries.filter { $0.slot.service == service.name }
-            if service.job == nil, !service.isGlobal, replicas.allSatisfy({ status($0.slot, $0.node)?.isOver == true })
+            if service.job == nil, !service.isGlobal, !replicas.isEmpty,
+                replicas.allSatisfy({ status($0.slot, $0.node)?.isOver == true })
             {
                 service.replicas = 0
             }

@@ -2,38 +2,22 @@ import StellarCore
 package import StellarState
 import StellarStore
 import StellarSystem
-import Synchronization
 
 /// A command that is still pulling images and has not written its revision yet.
 ///
-/// The node that runs it publishes this record, so that other nodes can show and cancel the command, and so that the node can
-/// resume it after a crash.
+/// The node that runs it publishes this record, so that other nodes can show and cancel the command. If that node crashes, the
+/// command is over and has changed nothing. Running it later could undo newer commands.
 package struct PendingCommand: Sendable, Hashable {
-    struct Record: StoredValue {
-        var command: AppCommand
-        /// The name of the user who issued the command; see ``Requester/name``.
-        var requester = ""
-        /// Whether the user who issued the command lacks the admin role.
-        var isRestricted = false
-        var allowsEmptyVolumes = false
-        var pulls: ImagePulls?
-        var expectedVersion: Int?
-        var backsUp: Bool?
-        var commit: GitCommit?
-    }
-
-    var record: Record
+    package var command: AppCommand
     /// The node that runs the command.
     package var node: String
     /// The store write that published this pending command. Comparing it with the app's revision shows which is newer.
     package var write: AppVersion.Write
 
-    package var command: AppCommand { record.command }
+    static let table = Tables.pendingCommands(of: AppCommand.self)
 
-    static let table = Tables.pendingCommands(of: Record.self)
-
-    init(_ row: Table<NestedKey<String>, Record>.Row) {
-        record = row.value
+    init(_ row: Table<NestedKey<String>, AppCommand>.Row) {
+        command = row.value
         node = row.key.parent
         write = AppVersion.Write(row.entry)
     }
@@ -62,8 +46,6 @@ final class PendingCommands: Sendable {
 
     let context: OrchestratorContext
     let queue = CommandQueue()
-    /// The records of finished commands that could not be deleted yet, for example on a full disk. They must not be resumed.
-    private let finished = Mutex<[String: AppVersion.Write]>([:])
     private let controller: Controller
 
     private var store: any StoreBackend { context.store }
@@ -73,14 +55,14 @@ final class PendingCommands: Sendable {
         controller = Controller(failure: "cannot update pending commands", clock: context.clock, logger: context.logger)
     }
 
-    /// Runs `body`, which executes the command in `record`. If no revision is written within ``publishDelay``, the command
-    /// is stored as pending until `body` ends, so that other nodes can see it and a crash does not lose it.
+    /// Runs `body`, which executes `command`. If no revision is written within ``publishDelay``, the command is stored as
+    /// pending until `body` ends.
     func publishing<Result: Sendable>(
-        _ record: PendingCommand.Record,
+        _ command: AppCommand,
         ticket: CommandQueue.Ticket,
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
-        let name = record.command.app
+        let name = command.app
         let key = NestedKey(context.node.id, name)
         let basis = context.cache.current.versions[name]?.command
         return try await queue.run(ticket) {
@@ -90,40 +72,34 @@ final class PendingCommands: Sendable {
                         context.cache.current.versions[name]?.command == basis
                     else { return }
                     queue.markSlow(ticket)
-                    _ = try? await store.write([PendingCommand.table.put(record, at: key)])
+                    _ = try? await store.write([PendingCommand.table.put(command, at: key)])
                 }
                 defer { group.cancelAll() }
                 do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
             }
-            // The command has finished, so delete its pending record. If the daemon is shutting down, keep the record so
-            // that the next start resumes the command.
-            if !Task.isCancelled, let row = store.row(key, in: PendingCommand.table) {
-                finished.withLock { $0[name] = PendingCommand(row).write }
-                do { try await deleteObsolete() } catch { controller.wake() }
+            if store.contains(key, in: PendingCommand.table) {
+                do { try await store.write([PendingCommand.table.delete(key)], durability: .lazy) } catch {
+                    controller.wake(after: .seconds(1))
+                }
             }
             return try result.get()
         }
     }
 
-    /// This node's pending commands that no task is running, because the daemon crashed or lost its disk. Keyed by app.
-    func interrupted() -> [String: PendingCommand] {
-        store.pendingCommands(on: [context.node.id], context.cache.current).filter {
-            !queue.slowSteps.isRunning($0.key) && !hasFinished($0.value)
-        }
-    }
-
-    /// Passes interrupted commands to `resume` and deletes obsolete records, until cancelled. It keeps watching the store,
-    /// because a node that lost its disk receives its pending commands later, from other nodes.
-    func run(resume: @Sendable (PendingCommand) -> Void) async {
+    /// Deletes this node's records of commands that are not running, until cancelled. It keeps watching the store, because a
+    /// node that lost its disk receives its old records later, from other nodes.
+    func run() async {
         await controller.run(on: [store.changes(in: PendingCommand.table), context.cache.changes()]) {
-            for command in interrupted().values { resume(command) }
-            try await deleteObsolete()
+            let keys = store.rows(in: PendingCommand.table, under: context.node.id).map(\.key).filter {
+                !queue.slowSteps.isRunning($0.child)
+            }
+            if !keys.isEmpty { try await store.write(keys.map(PendingCommand.table.delete), durability: .lazy) }
         }
     }
 
     /// Throws if the command that this node is running for an app must not write its revision any more.
     ///
-    /// A delete supersedes every command. A deploy replaces the whole spec, so any later command supersedes it. The other
+    /// A delete supersedes every command. A deploy replaces the whole spec, so any later command but an override supersedes it. The other
     /// commands are simply applied to the newer state.
     ///
     /// - Parameters:
@@ -165,22 +141,5 @@ final class PendingCommands: Sendable {
                 throw CancellationError()
             }
         }
-    }
-
-    private func hasFinished(_ pending: PendingCommand) -> Bool {
-        finished.withLock { $0[pending.command.app] == pending.write }
-    }
-
-    /// Deletes this node's records of finished or superseded commands. They would look current again once the store purges a
-    /// deleted app's tombstone.
-    private func deleteObsolete() async throws {
-        let cache = context.cache.current
-        let keys = store.rows(in: PendingCommand.table, under: context.node.id).filter { row in
-            let pending = PendingCommand(row)
-            return hasFinished(pending) || pending.isObsolete(in: cache) && !queue.slowSteps.isRunning(row.key.child)
-        }.map(\.key)
-        guard !keys.isEmpty else { return }
-        try await store.write(keys.map(PendingCommand.table.delete), durability: .lazy)
-        finished.withLock { for key in keys { $0[key.child] = nil } }
     }
 }

@@ -19,11 +19,8 @@ struct Problems {
     func check() throws {
         guard let first = errors.first else { return }
         guard errors.count > 1 else { throw first }
-        var seen: Set<Substring> = []
-        let messages = errors.flatMap { AppError(of: $0).message.split(separator: DeployProblems.separator) }
-        throw AppError(
-            AppError(of: first).code,
-            messages.filter { seen.insert($0).inserted }.joined(separator: DeployProblems.separator)
-        )
+        var seen: Set<String> = []
+        let problems = errors.flatMap { AppError(of: $0).problems }.filter { seen.insert($0).inserted }
+        throw AppError(of: StellarError(AppError(of: first).code, problems: problems))
     }
 }

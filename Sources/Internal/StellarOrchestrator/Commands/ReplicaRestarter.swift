@@ -1,14 +1,9 @@
-package import StellarCore
+import StellarCore
 package import StellarState
 
 /// Restarts replicas. This does not change the desired state.
 package struct ReplicaRestarter: Sendable {
     let context: OrchestratorContext
-
-    /// Replaces the container of a replica on this node.
-    package func replaceContainer(_ id: ContainerID) async throws {
-        try await context.withApp(id.app) { try await context.agent.replaceContainer(id) }
-    }
 
     /// Restarts an app, a service or a replica on the reachable nodes.
     ///
@@ -25,7 +20,7 @@ package struct ReplicaRestarter: Sendable {
                 if desired.assignment.entries.contains(where: { selection.contains($0.slot) }) {
                     throw AppError(
                         .failedPrecondition,
-                        "\(name) has no replicas to restart. To run a job: sctl jobs run NAME"
+                        "\(name) has no replicas to restart. To run a job: \(Remedy("jobs", "run", "NAME"))"
                     )
                 }
                 guard let stopped = desired.stopped(selection).first else { throw AppError.notFound(name) }
@@ -37,7 +32,10 @@ package struct ReplicaRestarter: Sendable {
             }
             var failures: [SlotFailure] = []
             var isAnyReached = false
-            for batch in Self.batches(of: selected).map({ $0.sorted() }) {
+            // Dependencies go first, as on Docker, so that they are up while their dependents stop and reconnect.
+            let levels = Dictionary(grouping: selected) { desired.app.dependencies(of: $0.service).count }
+            let batches = levels.sorted { $0.key < $1.key }.flatMap { Self.batches(of: $0.value) }
+            for batch in batches.map({ $0.sorted() }) {
                 if let failed = failures.first {
                     let message = "not restarted, because \(failed.id) failed: \(failed.reason)"
                     for id in batch {
@@ -67,7 +65,7 @@ package struct ReplicaRestarter: Sendable {
                 let nodes = Set(selected.compactMap { desired.assignment[$0] }).sorted().joined(separator: ", ")
                 throw AppError(
                     .unavailable,
-                    "\(name) was not restarted: cannot reach \(nodes) (see: sctl cluster nodes)"
+                    "\(name) was not restarted: cannot reach \(nodes) (see: \(Remedy("cluster", "nodes")))"
                 )
             }
         }

@@ -16,8 +16,14 @@ package struct SecretCommands: Sendable {
     ///
     /// - Parameter replaces: if false, fails if the secret already has a value.
     /// - Returns: the command that updates the services that use the secret; nil if there is nothing to update.
-    package func set(_ name: String, of app: String, to value: [UInt8], replaces: Bool) async throws -> AppCommand? {
-        try await change(app) { secrets in
+    package func set(
+        _ name: String,
+        of app: String,
+        to value: [UInt8],
+        replaces: Bool,
+        by requester: Requester
+    ) async throws -> AppCommand? {
+        try await change(app, by: requester) { secrets in
             guard replaces || secrets.versions[name] == nil else {
                 let advice = "to replace it, add --force"
                 throw AppError(.alreadyExists, "secret \(app).\(name) already has a value; \(advice)")
@@ -27,13 +33,14 @@ package struct SecretCommands: Sendable {
             guard let pinned = context.cache.current.apps[app]?.app.secretVersions[name],
                 let version = secrets.versions[name], version != pinned
             else { return nil }
+            try context.cache.current.apps[app]?.checkNoRollout()
             return .changeSecret(app, secret: name, version: version)
         }
     }
 
     /// Deletes a secret that no service uses.
-    package func delete(_ name: String, of app: String) async throws {
-        try await change(app) { secrets in
+    package func delete(_ name: String, of app: String, by requester: Requester) async throws {
+        try await change(app, by: requester) { secrets in
             var random = context.random
             try secrets.delete(name, random: &random)
         }
@@ -68,22 +75,22 @@ package struct SecretCommands: Sendable {
         switch command {
         case .deploy(let spec, let services, let extent):
             return .deploy(try pin(spec), keepingScaleOf: services, extent: extent)
-        case .update(let spec, let services): return .update(try pin(spec), keepingScaleOf: services)
-        case .rollback(let spec, let images, let revision):
-            return .rollback(try pin(spec), images: images, revision: revision)
-        case .addReplica(let id, let service, let node):
-            return .addReplica(id, try pin(App(name: id.app, services: [service])).services[0], node: node)
-        case .changeSecret, .scale, .stop, .start, .delete, .rollout, .restore, .changeGroup: return command
+        case .update(let spec): return .update(try pin(spec))
+        case .rollback(var release):
+            release.app = try pin(release.app)
+            return .rollback(release)
+        case .changeSecret, .scale, .stop, .start, .delete, .restore, .changeGroup: return command
         }
     }
 
     private func change<Result: Sendable>(
         _ app: String,
+        by requester: Requester,
         _ body: @escaping @Sendable (inout AppSecrets) throws -> Result
     ) async throws -> Result {
         try await context.withApp(app) {
-            try Requester.current.checkAccess(to: App(name: app))
-            try Requester.current.checkAccess(toExisting: context.cache.current.apps[app])
+            try requester.checkAccess(to: App(name: app))
+            try requester.checkAccess(toExisting: context.cache.current.apps[app])
             var secrets = secrets(of: app)
             let result = try body(&secrets)
             try await context.store.writeAndReplicate(secrets.changes)

@@ -75,7 +75,7 @@ package struct NodeMaintenance: Sendable {
                 else { continue }
                 lines.append(
                     "\(replica.id) cannot leave \(node), which is being drained: \(reason). "
-                        + "To end the drain: sctl node uncordon \(node)"
+                        + "To end the drain: \(Remedy("node", "uncordon", node))"
                 )
             }
         }
@@ -107,12 +107,10 @@ package struct NodeMaintenance: Sendable {
                 replica.status = desired.obstacle(toMoving: service, input)
                 // Waiting does not help the only node of a group.
                 let others = (input.nodes + input.unavailable).filter { $0.id != node }
-                if let group = desired.group, service.staysInGroup, !others.isEmpty,
-                    !others.contains(where: { $0.group == group })
-                {
-                    replica.reasonToStay = "the group \(group) has no other node"
+                if service.staysInGroup, !others.isEmpty, !others.contains(where: { $0.group == desired.group }) {
+                    replica.reasonToStay = "the group \(desired.group) has no other node"
                 }
-            } else if desired.rollout?.state == .running, !isRemoved {
+            } else if desired.rollout != nil, !isRemoved {
                 replica.status = "waiting for the rollout of \(desired.app.name)"
             }
             return replica
@@ -164,7 +162,7 @@ extension DesiredApp {
     /// Explains why no node can take a replica of a service.
     fileprivate func obstacle(toMoving service: Service, _ input: PlacementInput) -> String {
         let need = service.devicePaths.isEmpty ? "room for it" : "its devices and room for it"
-        guard let group, service.staysInGroup, input.nodes.contains(where: { $0.group != group }) else {
+        guard service.staysInGroup, input.nodes.contains(where: { $0.group != group }) else {
             return "no other node has \(need)"
         }
         return
@@ -181,9 +179,9 @@ extension DesiredApp {
         for service in movable where service.replicas > 1 {
             // If the service must stop a replica before starting its replacement, move at most `max_parallel` replicas, so
             // that the other replicas keep serving.
-            var budget = service.startsFirst ? Int.max : service.update.maxParallel
+            var budget = app.startsFirst(service) ? Int.max : service.update.maxParallel
             while budget > 0, let (id, node) = next.bestMove(of: service, input) {
-                next.startMove(of: id, to: node, .rebalanced, now: now, stopsFirst: !service.startsFirst)
+                next.startMove(of: id, to: node, .rebalanced, now: now, stopsFirst: !app.startsFirst(service))
                 budget -= 1
             }
         }
@@ -196,10 +194,6 @@ extension DesiredApp {
             services.first { $0.name == id.service }.map { Slot(id: id, service: $0) }
         }
         var trial = self
-        // An older app without a group gathers in one that it uses, beside the services that cannot move.
-        let used = (input.nodes + input.unavailable).filter { !assignment.slots(on: $0.id).isEmpty }
-        let fixed = used.filter { !Set(singleServices(on: $0.id)).isSubset(of: services.map(\.name)) }
-        trial.group = group ?? NodeGroups.ranked((fixed.nonEmpty ?? used).map(\.group)).first
         for slot in slots { trial.assignment[slot.id] = nil }
         for slot in slots {
             // Without room in the group, or without its device there, the app stays as it is.
@@ -209,7 +203,7 @@ extension DesiredApp {
             else { return }
             trial.assignment[slot.id] = node
         }
-        let outside = Set(input.nodes.filter { $0.group != trial.group }.map(\.id))
+        let outside = Set(input.nodes.filter { $0.group != group }.map(\.id))
         func cost(_ state: DesiredApp) -> (Int, Int, Int) {
             let nodes = slots.compactMap { state.assignment[$0.id] }
             let needed = Set(state.singleServices.flatMap { state.nodes(of: $0.name) })
@@ -219,7 +213,7 @@ extension DesiredApp {
         guard cost(trial) < cost(self) else { return }
         for slot in slots {
             guard let node = trial.assignment[slot.id] else { continue }
-            startMove(of: slot.id, to: node, .rebalanced, now: now, stopsFirst: !slot.service.startsFirst)
+            startMove(of: slot.id, to: node, .rebalanced, now: now, stopsFirst: !app.startsFirst(slot.service))
         }
     }
 

@@ -124,7 +124,7 @@ actor Rescheduler {
 
     /// Whether any of the app's replicas is moving, has no node, or is on a node that is down, forgotten or draining.
     private func isDisrupted(_ desired: DesiredApp, _ conditions: [String: ReschedulePlanner.NodeCondition]) -> Bool {
-        !desired.moves.isEmpty || desired.underplaced != nil
+        !desired.moves.isEmpty || !desired.unplacedReplicas.isEmpty
             || desired.assignment.entries.contains { _, node in
                 conditions[node].map { $0.absence != nil || $0.isForgotten || $0.schedule == .draining } ?? false
             }
@@ -134,7 +134,7 @@ actor Rescheduler {
     /// is first.
     private func rank(for desired: DesiredApp, among nodes: [NodeView]) -> Int {
         let name = desired.app.name
-        let driver = desired.rollout?.state == .running ? context.cache.current.versions[name]?.driver : nil
+        let driver = desired.rollout != nil ? context.cache.current.versions[name]?.driver : nil
         let ranking = AppLeaders.ranking(for: name, among: nodes, preferring: driver)
         return ranking.firstIndex(of: context.node.id) ?? ranking.count
     }
@@ -231,8 +231,7 @@ actor Rescheduler {
                     conditions[replica] = .ready
                     continue
                 }
-                if status.state == .known(.failed), status.isOver != true, age >= ReschedulePlanner.startFailureTimeout
-                {
+                if status.state == .known(.failed), !status.isOver, age >= ReschedulePlanner.startFailureTimeout {
                     conditions[replica] = .cannotStart
                 }
                 guard node != move.from else { continue }

@@ -13,11 +13,11 @@ struct EndpointCheck {
         case http(Endpoint)
         case port(PublishedPort)
 
-        /// The key in ``DesiredApp/failingRoutes``. It stays the same if the route moves to another service or container port.
+        /// The key in ``Rollout/failingRoutes``.
         var name: String {
             switch self {
-            case .http(let endpoint): (endpoint.host ?? "").lowercased() + (endpoint.http?.path ?? "")
-            case .port(let port): "published port \(port.ports.lowerBound)"
+            case .http(let endpoint): endpoint.routeName
+            case .port(let port): port.routeName
             }
         }
 
@@ -66,7 +66,7 @@ struct EndpointCheck {
             }
             let running = replicas.compactMap { context.store.status(of: $0.slot, on: $0.node)?.replica }
             var failed: [Failure] = service.routes.map { ($0, nil) }
-            if let address = running.first(where: \.isServing)?.address {
+            if let address = (running.first(where: \.isServing) ?? running.first(where: \.isAnswering))?.address {
                 // Twice, so that a single error does not excuse a broken new version.
                 for _ in 0..<2 {
                     failed = await failures(of: failed.map(\.route), at: address, within: Self.shortTimeout)
@@ -105,7 +105,7 @@ struct EndpointCheck {
                 continue
             }
             // A changed port gets no extra time, because it is more likely to be mistyped.
-            let oldPorts = desired.rollout?.former.first?.app.service(named: service.name)?.portRoutes ?? []
+            let oldPorts = desired.rollout?.base?.app.service(named: service.name)?.portRoutes ?? []
             let isStarting = passes[replica.id] == nil && oldPorts.contains(route)
             let grace = isStarting ? Self.portStartLimit : Self.grace(after: status)
             guard context.clock.now - start >= grace, await context.nodes().availableIDs.contains(replica.node) else {
@@ -114,12 +114,33 @@ struct EndpointCheck {
             let problem =
                 status.map { "responded with status \($0)" }
                 ?? "got no response from port \(route.containerPort) of the container"
-            let advice =
-                passes[replica.id] == nil
-                ? " (if it needs more time to start, make its health check wait for that)" : ""
-            return .failed(replica.id, "\(route.name) \(problem)\(advice)")
+            return .failed(replica.id, "\(route.name) \(problem)")
         }
         return .passed
+    }
+
+    /// The replicas that pass their check and answer now. One request stands for all replicas with the same spec.
+    func ready(in desired: DesiredApp, statuses: [ContainerID: ReplicaStatus]) async -> Set<ContainerID> {
+        let placed = desired.placed
+        var healthy: [Service: [ContainerID]] = [:]
+        for (id, status) in statuses where status.state == .known(.running) && status.isServing {
+            guard let service = placed.service(of: id), status.describes(SpecificationHash(of: service)),
+                Duration.seconds(context.clock.unixSeconds) - .seconds(status.startedAt)
+                    >= status.minimumAge(for: service)
+            else { continue }
+            healthy[service, default: []].append(id)
+        }
+        return await withTaskGroup(of: [ContainerID].self) { group in
+            for (service, ids) in healthy {
+                guard let address = ids.min().flatMap({ statuses[$0]?.replica?.address }) else {
+                    group.addTask { ids }
+                    continue
+                }
+                let routes = service.routes.filter { !desired.failingRoutes.contains($0.name) }
+                group.addTask { await failures(of: routes, at: address, within: Self.shortTimeout).isEmpty ? ids : [] }
+            }
+            return await group.reduce(into: []) { $0.formUnion($1) }
+        }
     }
 
     /// Whether a changed health check is probably wrong: it has given up, and has failed again while the replica's URLs worked.

@@ -12,14 +12,19 @@ struct ReplicaVersions: Sendable {
     /// Call this for each state that is sent to the nodes.
     mutating func update(to desired: DesiredApp) {
         previous = current
-        guard let rollout = desired.rollout, !rollout.isFirstDeploy else { return }
-        let isRollingBack = !desired.rollbackReason.isEmpty
-        for id in rollout.slots { current[id] = isRollingBack ? .new : .old }
+        guard let rollout = desired.rollout, !rollout.isFirstStart else { return }
+        func returns(_ service: String) -> Bool {
+            rollout.phase.failure.map {
+                $0.ending == .rolledBack || desired.release.stop?.unchanged.contains(service) == true
+            }
+                ?? false
+        }
+        for id in rollout.slots { current[id] = returns(id.service) ? .new : .old }
         for (name, replicas) in Dictionary(grouping: desired.updatedReplicas, by: \.id.service) {
             let isChanged =
                 current.keys.contains { $0.service == name } || desired.changesContainers(of: name)
-                || rollout.former.first?.app.service(named: name)?.healthCheck != replicas[0].service.healthCheck
-            for replica in replicas where isChanged { current[replica.id] = isRollingBack ? .old : .new }
+                || rollout.base?.app.service(named: name)?.healthCheck != replicas[0].service.healthCheck
+            for replica in replicas where isChanged { current[replica.id] = returns(name) ? .old : .new }
         }
     }
 

@@ -21,10 +21,10 @@ struct RolloutController: Sendable {
 
     init(context: OrchestratorContext) { self.context = context }
 
-    /// Calls `commit` to write the revision of `command`. If that starts or resumes a rollout, drives the rollout to its end
+    /// Calls `commit` to write the revision of `command`. If that starts a rollout, drives the rollout to its end
     /// and reports to `progress`.
     ///
-    /// - Throws: ``AppError``, also if the rollout is rolled back, paused or superseded.
+    /// - Throws: ``AppError``, also if the rollout is rolled back, stopped or superseded.
     func watching(
         _ command: AppCommand,
         _ progress: @escaping ProgressHandler,
@@ -34,11 +34,8 @@ struct RolloutController: Sendable {
         return try await watched.during(name) {
             guard let write = try await commit() else { return nil }
             let cache = context.cache.current
-            // Wait for the rollout only if this command is still the latest, the rollout is running, and the command
-            // concerns it. For example, scaling one service does not wait for the rollout of another service.
-            guard cache.versions[name]?.command == write, let rollout = cache.apps[name]?.rollout,
-                rollout.state == .running,
-                command.service.map(rollout.isChanging) ?? true
+            // An override leaves the rollout to the command that started it.
+            guard command.scope != .override, cache.versions[name]?.command == write, cache.apps[name]?.rollout != nil
             else { return write }
             do {
                 try await context.jobs.perform {
@@ -64,14 +61,12 @@ struct RolloutController: Sendable {
         let controller = Controller(failure: "cannot drive rollouts", clock: context.clock, logger: context.logger)
         await controller.run(on: [context.cache.changes()]) {
             let cache = context.cache.current
-            let running = cache.apps.filter {
-                $0.value.rollout.map { $0.state == .running || !$0.absentServices.isEmpty } ?? false
-            }
+            let running = cache.apps.filter { $0.value.rollout != nil }.keys
             guard !running.isEmpty else { return }
             controller.wake(after: Self.period)
             let nodes = await context.nodes()
-            for (name, desired) in running where !locks.isHeld(name) && !watched.contains(name) {
-                guard desired.needsDriver(available: nodes.availableIDs), let version = cache.versions[name],
+            for name in running where !locks.isHeld(name) && !watched.contains(name) {
+                guard let version = cache.versions[name],
                     version == context.cache.current.versions[name],
                     AppLeaders.ranking(for: name, among: nodes, preferring: version.driver).first == context.node.id
                 else { continue }

@@ -4,7 +4,8 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Runs one rolling update. It starts the next batch, finishes or rolls the whole app back, as its ``RolloutMonitor`` decides.
+/// Runs one rolling update. It collects evidence, and stores the states that the pure functions of ``DesiredApp`` and
+/// ``DeployEnding`` compute from it.
 struct RolloutDriver {
     /// The user who is waiting for the outcome.
     struct Watcher: Sendable {
@@ -48,7 +49,7 @@ struct RolloutDriver {
 
     /// Drives the rollout until it has succeeded.
     ///
-    /// - Throws: ``AppError`` if the rollout is rolled back, paused or superseded.
+    /// - Throws: ``AppError`` if the rollout is rolled back, stopped or superseded, or if its user need not wait for a node.
     mutating func run() async throws {
         let context = context
         try await context.observingReplicas { try await run(wokenBy: $0) }
@@ -56,19 +57,12 @@ struct RolloutDriver {
     }
 
     private mutating func run(wokenBy alarm: Alarm) async throws {
-        // After `sctl apps rollout resume`, restart the failed replicas once, because the user may have fixed the cause.
-        var retriesFailed = watcher?.command == .rollout(name, .resume)
         while let (desired, version) = try await dispatchLatest() {
             // A postponed replica counts again if it is the last reachable one of its service.
             let tested = Set(await monitor.reachable(awaited).map(\.id.service))
             deferred = deferred.filter { tested.contains($0.key.service) }
             let replicas = await monitor.reachable(awaited)
-            if retriesFailed {
-                retriesFailed = false
-                let failed = replicas.filter { [.known(.failed), .known(.restarting)].contains($0.status?.state) }
-                let report = RolloutMonitor.deferringReadiness(of: monitored, progress)
-                failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, report).failures
-            } else if let failure = startFailure(among: replicas),
+            if let failure = startFailure(among: replicas),
                 desired.app.service(named: failure.id.service)?.update.onFailure != .proceed
             {
                 if await !postpone(failure.id, among: replicas) { try await abort(desired, version, failure) }
@@ -83,12 +77,7 @@ struct RolloutDriver {
         failures.removeAll { failure in
             failure.hasRun && replicas.first { $0.id == failure.id }?.unprovenDependency(among: replicas) != nil
         }
-        for var failure in failures {
-            guard let replica = replicas.first(where: { $0.id == failure.id }) else { continue }
-            if failure.hasRun { failure.reason = replica.explain(exit: failure.reason) }
-            return failure
-        }
-        return nil
+        return failures.first { failure in replicas.contains { $0.id == failure.id } }
     }
 
     private var awaited: [RolloutGate.Replica] { updated.filter { deferred[$0.id] != $0.node } }
@@ -116,77 +105,58 @@ struct RolloutDriver {
                 versions.update(to: desired)
                 monitor.progress = progress
                 failures = await dispatch(desired, version)
-                // When a rollback starts, reset the monitor, so that the rollback gets a full `progress_deadline`.
-                if dispatched?.desired.rollbackReason != desired.rollbackReason {
+                // What follows a failure gets a full `progress_deadline`.
+                if dispatched?.desired.failure != desired.failure {
                     monitor = RolloutMonitor(context: context, shownAsReady: versions.keptOld, progress: progress)
                 }
                 dispatched = (desired, version)
                 continue
             }
-            if desired.rollout?.state == .running { return (desired, version) }
-            if let rollout = desired.rollout, !rollout.absentServices.isEmpty {
-                guard desired.needsDriver(available: await context.nodes().availableIDs) else {
-                    let next =
-                        watcher?.command.isRollback == true
-                        ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
-                        : "The deploy continues when the node is back, and rolls back if it fails then. "
-                            + "The new version may already have migrated data there. If you are sure that it has not, you can cancel it: sctl rollback \(name)"
-                    throw AppError(outcome: .waitingForNode, "\(rollout.reason). \(next)")
-                }
-                var resumed = desired
-                resumed.rollout?.set(.running, because: "")
-                try await write(after: version) { _ in resumed }
-                continue
-            }
+            if desired.rollout != nil { return (desired, version) }
             // If a user is waiting and another node ended the rollout, record the outcome as reported before returning it.
             // No other rollout status can then override what the user was told.
             if watcher != nil, context.store.records(of: name)?.isReported == false {
                 try await context.writer.writeStatus(desired, after: version, isWatched: true)
                 continue
             }
-            if desired.hasSucceeded { return nil }
+            guard let failure = desired.lastFailure else { return nil }
             // Another node may have driven the part of the rollout that failed.
-            if !hasAborted, let id = desired.failedReplica { progress(SlotProgress(id: id, state: .failed)) }
-            throw await failure(of: desired)
+            if !hasAborted { progress(SlotProgress(id: failure.replica, state: .failed)) }
+            throw await error(for: failure, in: desired)
         }
     }
 
-    /// Describes a rollout that was rolled back or paused.
-    private func failure(of desired: DesiredApp) async -> AppError {
-        guard let rollout = desired.rollout else {
-            let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
-            let stopped = desired.stopped.keys.sorted().nonEmpty.map {
-                "with \($0.joined(separator: ", ")) stopped. To start that version: sctl start \(name)"
+    private func error(for failure: DeployFailure, in desired: DesiredApp) async -> AppError {
+        guard failure.ending == .rolledBack else {
+            if case .restore? = watcher?.command { return AppError(.aborted, failure.reason) }
+            return AppError(outcome: .stopped, desired.describeStop(failure))
+        }
+        let isReachable = await context.nodes().availableIDs.isSuperset(of: desired.assignment.entries.map(\.node))
+        let stopped = desired.services.map(\.name).filter { desired.override(of: $0).isStopped }.sorted().nonEmpty.map {
+            "with \($0.joined(separator: ", ")) stopped. To start that version: \(Remedy("start", name))"
+        }
+        let state =
+            if !isReachable {
+                "but some of its nodes are unreachable and have not received the rollback yet"
+            } else if desired.release.stop != nil {
+                "which is what an earlier failed deploy has left (see: \(Remedy("why", name)))"
+            } else if let id = stillFailingReplica(of: desired) {
+                "but \(id) fails with that version too (see: \(Remedy("why", name)))"
+            } else if let url = await context.environment.checkURLs(of: desired).first(where: { $0.status == 500 })?.url
+            {
+                "but \(url) responds with status 500 on that version too"
+            } else {
+                stopped ?? "which is running"
             }
-            let state =
-                isReachable
-                ? stillFailingReplica(of: desired).map {
-                    "but \($0) fails with that version too (see: sctl why \(name))"
-                } ?? stopped ?? "which is running"
-                : "but some of its nodes are unreachable and have not received the rollback yet"
-            return AppError(
-                outcome: .rolledBack,
-                "\(desired.rollbackReason). \(name) was rolled back to its previous version, \(state)"
-            )
-        }
-        guard !rollout.reason.isEmpty else { return AppError(outcome: .paused, "the rollout of \(name) is paused") }
-        guard rollout.isFirstDeploy else {
-            let start =
-                desired.rollbackReason.isEmpty
-                ? "the rollout"
-                : desired.isRollbackRequested ? "the rollback" : "\(desired.rollbackReason). The rollback"
-            return AppError(
-                outcome: .paused,
-                "\(start) of \(name) is paused: \(rollout.reason). \(desired.choicesWhilePaused)"
-            )
-        }
-        if case .restore? = watcher?.command { return AppError(.aborted, rollout.reason) }
-        return AppError(.aborted, "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)")
+        return AppError(
+            outcome: .rolledBack,
+            "\(failure.reason). \(name) was rolled back to its previous version, \(state)"
+        )
     }
 
     /// The replica that caused a rollback, if the rollback had nothing to change about it.
     private func stillFailingReplica(of desired: DesiredApp) -> ContainerID? {
-        guard let id = desired.failedReplica, let node = desired.assignment[id],
+        guard let id = desired.lastFailure?.replica, let node = desired.assignment[id],
             let service = desired.placed.service(of: id),
             let status = context.store.status(of: id, on: node), status.describes(SpecificationHash(of: service))
         else { return nil }
@@ -211,7 +181,7 @@ struct RolloutDriver {
         where [.create, .replace].contains(step.action) && updated.contains(where: { $0.id == step.slot.id }) {
             report(SlotProgress(id: step.slot.id, node: step.node, state: .creating))
         }
-        let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion, report)
+        let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion, by: .daemon, report)
         let unfinished = outcome.unreachable.union(outcome.failures.map(\.id))
         for step in removed where outcome.superseded == nil && !unfinished.contains(step.slot.id) {
             report(SlotProgress(id: step.slot.id, node: step.node, state: .removed))
@@ -233,32 +203,72 @@ struct RolloutDriver {
         monitor.reportEarly(replicas, given: readiness)
         if try await advanceStages(desired, version, given: readiness, alarm) { return }
         let isLast = desired.outdatedReplicas.isEmpty && desired.rollout?.stages.isEmpty == true
-        let goal: RolloutMonitor.Goal = !isLast ? .nextBatch : desired.rollbackReason.isEmpty ? .serving : .routed
+        let untested = desired.rollout.map { $0.untested.subtracting($0.slots) } ?? []
+        // A replica whose node is away stays untested.
+        let candidates = untested.intersection(replicas.map(\.id))
+        let goal: RolloutMonitor.Goal =
+            !candidates.isEmpty ? .tested : !isLast ? .nextBatch : desired.failure == nil ? .serving : .routed
         switch try await monitor.check(awaited, of: desired, until: goal, alarm) {
         case .pending: break
-        case .passed where isLast: try await write(after: version) { _ in desired.retired ?? desired.finished }
-        case .passed:
-            try await write(after: version) { input in
-                do { return try desired.nextBatch(input) } catch { return desired.paused(because: "\(error)") }
+        case .passed where goal == .tested:
+            var next = desired
+            next.rollout?.untested.subtract(candidates)
+            try await write(next, after: version)
+        case .passed where isLast:
+            // A first release whose URL fails must not become the target of a later rollback.
+            if desired.rollout?.phase == .starting, let problem = monitor.problem, problem.outcome == nil,
+                let service = desired.app.services.first?.name
+            {
+                return try await abort(desired, version, service: service, because: problem.message)
             }
-        case .absent(let services): try await pause(desired, version, forNodesOf: services)
+            try await write(desired.retired ?? desired.finished, after: version)
+        case .passed:
+            // The next batch would take the old replicas away from a node that has not tested a new one.
+            let available = await context.nodes().availableIDs
+            let absent = Set(untested.map(\.service)).filter { desired.isAbsent($0, available: available) }
+            if desired.canRollBack, !absent.isEmpty { return try await wait(forNodesOf: absent, in: desired, version) }
+            let input = await context.scheduler.input(for: name)
+            do {
+                try await write(try desired.nextBatch(input), after: version)
+            } catch let errors as PlacementErrors {
+                let service = errors.errors.first?.service ?? desired.outdatedReplicas.min()?.service ?? ""
+                try await abort(desired, version, service: service, because: input.explain(errors))
+            }
+        case .absent(let services): try await wait(forNodesOf: services, in: desired, version)
         case .failed(let id, let reason):
             guard await !postpone(id, among: replicas) else { return }
             try await abort(desired, version, monitor.report(failed: id, in: desired, reason))
         }
     }
 
-    /// Pauses the rollout until one of `services` has a replica on a reachable node. If their daemons may be restarting,
-    /// this only waits a moment, and the caller checks again.
-    private func pause(_ desired: DesiredApp, _ version: AppVersion, forNodesOf services: Set<String>) async throws {
-        let nodes = await context.nodes()
+    /// Waits until one of `services` has a replica on a reachable node, or the app changes. A user waits only while their
+    /// daemons may be restarting, and the ``RolloutController`` then takes over.
+    private mutating func wait(
+        forNodesOf services: Set<String>,
+        in desired: DesiredApp,
+        _ version: AppVersion
+    ) async throws {
+        var nodes = await context.nodes()
         if desired.expectsReturn(of: services, among: nodes) {
             return try await context.clock.sleep(for: RolloutMonitor.period)
         }
-        var paused = desired.paused(because: desired.absence(of: services.min() ?? "", among: nodes))
-        paused.rollout?.absentServices = services
-        // This is not a final outcome, even if a user is told about it.
-        try await context.writer.writeStatus(paused, after: version, isWatched: false)
+        if let watcher {
+            let next =
+                watcher.command.isRollback
+                ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
+                : "The deploy continues when the node is back, and rolls back if it fails then. To cancel it: \(Remedy("rollback", name))"
+            throw AppError(
+                outcome: .waitingForNode,
+                "\(desired.absence(of: services.min() ?? "", among: nodes)). \(next)"
+            )
+        }
+        repeat {
+            try await context.clock.sleep(for: RolloutMonitor.period)
+            nodes = await context.nodes()
+        } while context.cache.current.versions[name] == version
+            && services.allSatisfy { desired.isAbsent($0, available: nodes.availableIDs) }
+        monitor = RolloutMonitor(context: context, progress: progress)
+        lastStageProgress = context.clock.now
     }
 
     /// Starts, finishes or fails the steps of the staged services, and ends the stages that have nothing left to wait for.
@@ -292,7 +302,7 @@ struct RolloutDriver {
                 report(.stopped, of: run.replica.service, in: desired, message, log: run.output)
             }
             lastStageProgress = now
-            try await write(after: version) { _ in next }
+            try await write(next, after: version)
         case .failed(let service, let reason, let output):
             report(.failed, of: service, in: desired, reason, log: output)
             try await abort(desired, version, service: service, because: "\(name).\(service): \(reason)")
@@ -306,7 +316,8 @@ struct RolloutDriver {
             }
             if !unanswered.isEmpty, let records = store.records(of: name), records.version == version {
                 let nodes = available.intersection(unanswered.map(\.node))
-                _ = await context.dispatcher.apply(records, AppPlan(from: nil, to: nil), on: nodes, .noticed) { _ in }
+                let plan = AppPlan(from: nil, to: nil)
+                _ = await context.dispatcher.apply(records, plan, on: nodes, .noticed, by: .daemon) { _ in }
             }
             let isRolling =
                 replicas != .passed || desired.outdatedReplicas.contains { rollout.stages[$0.service] == nil }
@@ -315,14 +326,9 @@ struct RolloutDriver {
             let needed = Set(updated.map(\.id.service)).filter(desired.changesContainers).union(rollout.stages.keys)
             let absent = needed.filter { desired.isAbsent($0, available: available) }
             if desired.canRollBack, !absent.isEmpty, rollout.stages.values.allSatisfy({ $0.run == nil }) {
-                try await pause(desired, version, forNodesOf: absent)
+                try await wait(forNodesOf: absent, in: desired, version)
             } else if let (stuck, limit) = desired.stageDeadline(available: available), now - lastStageProgress >= limit
             {
-                // A node that is only cut off finishes the deploy by itself, so the outcome is still open.
-                if absent.contains(stuck), desired.pinned.service(named: stuck).map(desired.upgradesOwnData) == true {
-                    try await pause(desired, version, forNodesOf: [stuck])
-                    return true
-                }
                 let outcome = rollout.stages[stuck]?.run == nil ? "" : "; the step may still have run"
                 let reason = "gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")\(outcome)"
                 report(.failed, of: stuck, in: desired, reason)
@@ -377,89 +383,102 @@ struct RolloutDriver {
 
     private mutating func abort(_ desired: DesiredApp, _ version: AppVersion, _ failure: SlotFailure) async throws {
         let reason = failure.id.isTemporary ? failure.reason : "\(failure.id) failed: \(failure.reason)"
-        try await abort(desired, version, service: failure.id.service, broken: [failure.id], because: reason)
+        try await end(DeployEnding(desired: desired, failed: failure.id, reason: reason), version)
     }
 
-    /// Rolls back or pauses the rollout after a replica or a step has failed. A first deploy has nothing to go back to, so it
-    /// pauses. So does a deploy that fails the ``RollbackCheck``, and a rollback, in its ``Rollout/fallback`` if it has one.
     private mutating func abort(
         _ desired: DesiredApp,
         _ version: AppVersion,
         service: String,
-        broken: Set<ContainerID> = [],
         because reason: String
     ) async throws {
+        let run = ContainerID(app: name, service: service, replica: 0).run(0)
+        try await end(DeployEnding(desired: desired, failed: run, reason: reason), version)
+    }
+
+    /// Collects the evidence for an ending, and stores the result.
+    private mutating func end(_ ending: DeployEnding, _ version: AppVersion) async throws {
+        var ending = ending
+        await ending.collectEvidence(context)
+        // If nothing else speaks against a rollback, let the replicas that may be migrating become ready or fail.
+        let start = context.clock.now
+        func migrating() -> ContainerID? {
+            guard context.cache.current.versions[name] == version else { return nil }
+            return ending.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
+        }
+        if ending.objection == nil, migrating() != nil {
+            let message = "the rollback waits for this replica to finish starting, because it may be migrating data"
+            while let id = migrating() {
+                let node = ending.desired.assignment[id] ?? ""
+                progress(SlotProgress(id: id, node: node, state: .running, message: message))
+                try await context.clock.sleep(for: RolloutMonitor.period)
+                await ending.readStatuses(context)
+            }
+            await ending.collectEvidence(context)
+        }
+        try Task.checkCancellation()
+        if let services = ending.undecided.nonEmpty {
+            return try await wait(forNodesOf: services, in: ending.desired, version)
+        }
         failures = []
         hasAborted = true
-        let check = desired.canRollBack ? try await checkRollback(of: desired, version, failed: service) : nil
-        let objections = check?.objections ?? []
-        try Task.checkCancellation()
-        if let fallback = desired.fallback(afterFailureOf: service, because: reason) {
-            context.logger.warning("undoing a failed rollback", metadata: ["app": "\(name)", "reason": "\(reason)"])
-            return try await write(after: version) { _ in fallback }
-        }
-        let isRequested = desired.app.service(named: service)?.update.onFailure == .pause
-        let pauses = isRequested || !desired.canRollBack || !objections.isEmpty
-        var desired = desired
-        var reason = reason
-        if let objection = objections.first, !isRequested {
-            reason += ". \(name) was not rolled back, because \(objection.reason)"
-        }
-        desired.rollout?.migrated = Set(objections.filter(\.mayHaveMigrated).map(\.service)).nonEmpty
-        desired.failedReplica = broken.first ?? ContainerID(app: name, service: service, replica: 0).run(0)
+        let next = ending.next(await context.scheduler.input(for: name))
         context.logger.warning(
-            pauses ? "rollout paused" : "rolling back",
-            metadata: ["app": "\(name)", "reason": "\(reason)"]
+            next.failure?.ending == .rolledBack ? "rolling back" : "rollout stopped",
+            metadata: ["app": "\(name)", "reason": "\(ending.reason)"]
         )
-        try await write(after: version) { input in
-            let paused = desired.paused(because: reason, failed: service)
-            guard !pauses else { return paused }
-            do {
-                let rollback = try desired.rollback(input, broken: broken, because: reason)
-                if let reversible = rollback.fallingBack(to: paused, working: check?.working ?? []) {
-                    return reversible
-                }
-                warnOfMissingFallback()
-                return rollback
-            } catch {
-                return desired.paused(because: "\(reason); cannot roll back: \(error)")
+        try await write(next, after: version)
+    }
+
+    private func write(_ next: DesiredApp, after version: AppVersion) async throws {
+        try await context.writer.writeStatus(next, after: version, isWatched: watcher != nil)
+    }
+}
+
+extension DeployEnding {
+    /// Tries the replicas' URLs, and asks the nodes whether new images have written. No answer counts as yes.
+    fileprivate mutating func collectEvidence(_ context: OrchestratorContext) async {
+        await readStatuses(context)
+        guard desired.rollout?.isFirstStart == false else { return }
+        evidence.ready = await EndpointCheck(context: context).ready(in: desired, statuses: evidence.statuses)
+        evidence.unwritten = []
+        for service in desired.pinned.services where mayHaveWritten(service) && service.writableFolders.isEmpty {
+            if await !hasWritten(service, context) { evidence.unwritten.insert(service.name) }
+        }
+    }
+
+    private func hasWritten(_ service: Service, _ context: OrchestratorContext) async -> Bool {
+        guard let old = desired.downgrade(of: service) else { return true }
+        let claims = desired.volumes.claims.filter { claim in
+            let replica = ContainerID(
+                app: desired.name,
+                service: service.name,
+                replica: claim.volume.replica?.replica ?? 0
+            )
+            return claim.hasData && service.writtenVolumes(of: replica).contains(claim.volume)
+        }
+        for node in Set(claims.compactMap(\.node)).sorted() {
+            let volumes = Set(claims.filter { $0.node == node }.map(\.volume)).sorted()
+            let commands = VolumeCommands(context: context, requester: .daemon)
+            guard (try? await commands.perform(.findWrites, volumes, on: node, { _ in })) != nil else { return true }
+            let records = volumes.compactMap {
+                context.store.get(NestedKey(node, $0), from: Tables.volumes)?.upgrades[old]
+            }
+            if records.contains(where: { $0.hasWritten != false }) { return true }
+        }
+        return false
+    }
+
+    fileprivate mutating func readStatuses(_ context: OrchestratorContext) async {
+        let available = await context.nodes().availableIDs
+        evidence.statuses = [:]
+        evidence.unreachable = []
+        for (id, node) in desired.assignment.entries {
+            if available.contains(node) {
+                evidence.statuses[id] = context.store.status(of: id, on: node)
+            } else {
+                evidence.unreachable.insert(id)
             }
         }
-    }
-
-    private func warnOfMissingFallback() {
-        context.logger.warning("the app is too large to undo its rollback", metadata: ["app": "\(name)"])
-        let warning =
-            "\(name) is too large to return to the new version automatically. If the rollback fails, deploy again"
-        progress(SlotProgress(.warning(warning), app: name))
-    }
-
-    /// If nothing else speaks against a rollback, first lets the ``RollbackCheck/starting`` replicas become ready or fail.
-    private func checkRollback(
-        of desired: DesiredApp,
-        _ version: AppVersion,
-        failed: String
-    ) async throws -> RollbackCheck {
-        let start = context.clock.now
-        func migrating(in check: RollbackCheck) -> ContainerID? {
-            guard check.objections.isEmpty, context.cache.current.versions[name] == version else { return nil }
-            return check.starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
-        }
-        let message = "the rollback waits for this replica to finish starting, because it may be migrating data"
-        while true {
-            // This walks the volumes, so it runs only before and after the wait.
-            var check = await RollbackCheck(of: desired, failed: failed, context: context)
-            guard migrating(in: check) != nil else { return check }
-            while let id = migrating(in: check) {
-                progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .running, message: message))
-                try await context.clock.sleep(for: RolloutMonitor.period)
-                await check.updateStatuses(context: context)
-            }
-        }
-    }
-
-    private func write(after version: AppVersion, _ next: (PlacementInput) -> DesiredApp) async throws {
-        let desired = next(await context.scheduler.input(for: name))
-        try await context.writer.writeStatus(desired, after: version, isWatched: watcher != nil)
     }
 }

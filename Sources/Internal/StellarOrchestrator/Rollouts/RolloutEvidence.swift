@@ -54,7 +54,7 @@ struct RolloutEvidence {
     var nodeProblem: AppError? {
         if let service = untested.min() {
             let next =
-                "The change is saved, and the node will apply it when it reconnects. See: sctl why \(app).\(service)"
+                "The change is saved, and the node will apply it when it reconnects. See: \(Remedy("why", "\(app).\(service)"))"
             return AppError(outcome: .waitingForNode, "\(absence(of: service)). \(next)")
         }
         guard let (node, cause) = unrouted.min(by: { $0.key < $1.key }) else { return nil }
@@ -62,7 +62,7 @@ struct RolloutEvidence {
         return AppError(
             outcome: .waitingForNode,
             "\(app) is running, but clients cannot reach it through \(node)\(others): \(cause.message). "
-                + "It needs no new deploy once that is fixed. See: sctl cluster health"
+                + "It needs no new deploy once that is fixed. See: \(Remedy("cluster", "health"))"
         )
     }
 
@@ -112,6 +112,6 @@ extension DesiredApp {
     func absence(of service: String, among views: [NodeView]) -> String {
         let home = nodes(of: service).min() ?? ""
         let standing = (views.first { $0.id == home } ?? .unknown(home)).standing
-        return "\(app.name).\(service) \(FailureText.noReachableReplica): \(standing)"
+        return "\(app.name).\(service) has no replica on a reachable node: \(standing)"
     }
 }

@@ -13,6 +13,8 @@ struct RolloutMonitor {
     enum Goal {
         /// The replicas are ready.
         case ready
+        /// The replicas answer on their URLs and ports, and may get visitors.
+        case tested
         /// Old replicas may stop.
         case nextBatch
         /// The replicas have been watched, and the reachable nodes route to them.
@@ -108,7 +110,7 @@ struct RolloutMonitor {
 
         let watched = Set(replicas.filter { gate.watchEnd(of: [$0], now: now) != nil }.map(\.id))
         let responses =
-            desired.isReversible && goal != .ready
+            desired.rollout?.isFirstStart == false && goal != .ready
             ? await endpoints.verdict(replicas, watched: watched, of: desired) : .passed
         try Task.checkCancellation()
         if case .failed(let id, let reason) = responses { return .failed(id, reason) }
@@ -121,7 +123,7 @@ struct RolloutMonitor {
         for replica in replicas { report(ready: replica) }
         await reportUnreachable(changed)
 
-        if goal == .ready { return .passed }
+        if goal == .ready || goal == .tested { return .passed }
         if goal != .nextBatch, let watchEnd { return await wait(for: alarm, until: watchEnd) }
         if !changed.isEmpty, await isRoutingToOldReplicas(of: desired) { return try await retry() }
         if goal == .nextBatch { return .passed }
@@ -144,8 +146,10 @@ struct RolloutMonitor {
     /// Whether old replicas must keep running, because a node does not route to the new ones yet.
     private mutating func isRoutingToOldReplicas(of desired: DesiredApp) async -> Bool {
         // A replica that is replaced in place keeps its address.
-        let old = (desired.rollout?.services ?? [:]).filter { $0.value.startsFirst }
-        guard desired.canRollBack, let first = old.keys.min() else { return false }
+        let old = (desired.rollout?.services ?? [:]).filter { $0.value.canOverlap }
+        guard let first = old.keys.min(), desired.canRollBack || old.values.contains(where: \.isExposed),
+            desired.rollout?.isFirstStart == false
+        else { return false }
         let clients = desired.assignment.entries.filter { entry in
             old.keys.contains { $0.service != entry.slot.service }
         }
@@ -170,7 +174,13 @@ struct RolloutMonitor {
     private mutating func refresh(_ replicas: [RolloutGate.Replica], of desired: DesiredApp) async -> Bool {
         guard let records = context.store.records(of: desired.app.name) else { return false }
         let plan = AppPlan(from: desired, to: desired)
-        let outcome = await context.dispatcher.apply(records, plan, on: Set(replicas.map(\.node)), .noticed) { _ in }
+        let outcome = await context.dispatcher.apply(
+            records,
+            plan,
+            on: Set(replicas.map(\.node)),
+            .noticed,
+            by: .daemon
+        ) { _ in }
         let silent = replicas.filter { outcome.unreachable.contains($0.id) }.map {
             ($0.node, StellarError(.unavailable, "no response"))
         }
@@ -247,7 +257,13 @@ struct RolloutMonitor {
             )
         }
         firstURLRequest = nil
-        for finding in evidence.findings { progress(SlotProgress(finding, app: desired.app.name)) }
+        let waived = Set(ready.filter { $0.status?.isCheckWaived == true }.map(\.id.service)).sorted().map { service in
+            let name = "\(desired.name).\(service)"
+            return SlotProgress.Finding.warning(
+                "\(name) has never passed its health check, so the check was not waited for. See: \(Remedy("why", name))"
+            )
+        }
+        for finding in evidence.findings + waived { progress(SlotProgress(finding, app: desired.app.name)) }
         return .passed
     }
 
@@ -352,7 +368,7 @@ extension RolloutMonitor {
                 case .pending: continue
                 case .failed(let id, let reason): return await report(failed: id, in: desired, reason)
                 case .absent:
-                    throw AppError(outcome: .waitingForNode, "\(app) is waiting for a node; see: sctl why \(app)")
+                    throw AppError(outcome: .waitingForNode, "\(app) is waiting for a node; see: \(Remedy("why", app))")
                 case .passed:
                     if let problem { throw problem }
                     return nil

@@ -47,12 +47,12 @@ package struct URLReport: Sendable, Hashable {
     var failure: String? {
         switch response {
         case .status(let status) where status >= 500 && !wasFailing:
-            "\(url) responded with status \(status) (see: sctl logs \(service))"
+            "\(url) responded with status \(status) (see: \(Remedy("logs", service)))"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
-                + "Check that it listens on 0.0.0.0 and on the endpoint's port (see: sctl logs \(service))"
+                + "Check that it listens on 0.0.0.0 and on the endpoint's port (see: \(Remedy("logs", service)))"
         case .timedOut:
-            "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)) (see: sctl logs \(service))"
+            "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)) (see: \(Remedy("logs", service)))"
         case .status, .failed, nil: nil
         }
     }
@@ -62,7 +62,7 @@ package struct URLReport: Sendable, Hashable {
             return "\(url) responded with status \(status). It was failing before this deploy too"
         }
         guard case .failed(let reason) = response else { return nil }
-        return "cannot request \(url) through the proxy: \(reason). See: sctl proxy list --status"
+        return "cannot request \(url) through the proxy: \(reason). See: \(Remedy("proxy", "list", "--status"))"
     }
 
     private var dnsWarning: String? {
@@ -78,6 +78,6 @@ package struct URLReport: Sendable, Hashable {
     private var certificateWarning: String? {
         guard isCertificatePending else { return nil }
         return "the certificate for \(host) is still pending. It is issued once the name points to this cluster and "
-            + "port 80 is reachable from the internet. See: sctl proxy certs"
+            + "port 80 is reachable from the internet. See: \(Remedy("proxy", "certs"))"
     }
 }

@@ -51,7 +51,7 @@ struct ImageResolver {
         let services = command.imagesToResolve(in: current)
         // Services share volumes and secrets, so one privileged service makes the whole app privileged.
         let allServices = services + ((command.spec(given: current) ?? current?.app)?.services ?? [])
-        let isPrivileged = allServices.contains { Requester.current.policy.needsAdmin(containerOf: $0) }
+        let isPrivileged = allServices.contains { context.policy.needsAdmin(containerOf: $0) }
         let wanted = services.filter {
             ImageReference($0.image)?.digest == nil
                 && ($0.replicas > 0 || $0.isPulled && known[$0.image] != nil && pulls.keepsDigest(of: [$0]))

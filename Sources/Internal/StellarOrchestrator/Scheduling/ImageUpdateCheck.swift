@@ -77,7 +77,7 @@ struct ImageUpdateCheck {
         }
         return kept.filter { newest[$0] != known[$0] }.compactMap { image in
             let services = users[image, default: []]
-            let advice = "To update: sctl deploy --pull \(services.map(\.name).joined(separator: ","))"
+            let advice = "To update: \(Remedy("deploy", "--pull", services.map(\.name).joined(separator: ",")))"
             if newest[image] != nil { return "\(image) has a newer image, which this deploy does not use. \(advice)" }
             // With the policy `missing`, the image need not be in any registry.
             guard services.contains(where: { $0.pullPolicy == nil }) else { return nil }

@@ -82,7 +82,7 @@ struct Scheduler {
             var result = desired
             for case (_, .done(let outcome)) in pulls {
                 imageVolumes.merge(outcome.imageVolumes) { known, _ in known }
-                result.imagePlatforms = outcome.imagePlatforms.merging(result.imagePlatforms ?? [:]) { new, _ in new }
+                result.imagePlatforms = outcome.imagePlatforms.merging(result.imagePlatforms) { new, _ in new }
             }
             result.addImageVolumes(imageVolumes)
             guard result.app == desired.app || imageVolumes == input.imageVolumes else { continue }
@@ -121,8 +121,6 @@ struct Scheduler {
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
-        input.supportsGroups = FeatureLevel.hasLevelOne(among: store.members(given: nodes))
-        input.newcomers = Set((eligible + unavailable).map(\.id).filter(store.isNewcomer))
         input.fullDisks = Set(eligible.filter(\.isDiskFull).map(\.id))
         // A removed node can linger in gossip, but must not keep its group alive.
         for (index, node) in input.unavailable.enumerated() where store.isForgotten(node.id) {
@@ -161,18 +159,6 @@ struct Scheduler {
                 group.addTask {
                     do {
                         let outcome = try await context.agent(of: node).prepare(images) { progress($0.at(node.id)) }
-                        if !outcome.mountsContent,
-                            let step = plan.steps.first(where: {
-                                $0.node == node.id && $0.action != .remove && $0.slot.service.requiredImages.count > 1
-                            })
-                        {
-                            let reason =
-                                "\(node.id) is too old for a read-only mount above 1 MB; run: sctl cluster upgrade"
-                            return (
-                                node.id,
-                                .failed(SlotFailure(id: step.slot.id, code: .failedPrecondition, reason: reason))
-                            )
-                        }
                         return (
                             node.id,
                             outcome.failures.first.map(Pull.failed)
@@ -271,34 +257,9 @@ struct Scheduler {
                 : ClusterListener.advice(forPortHeldBy: conflict.process)
             problems.add(
                 .failedPrecondition,
-                "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process); \(advice)"
+                "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process.withoutRemedies); \(advice)"
             )
         }
         try problems.check()
-    }
-}
-
-extension Sequence<DesiredApp> {
-    /// The resources that these apps reserve on each node, leaving out the app that is being placed.
-    func load(without app: String?) -> [String: NodeLoad] {
-        var load: [String: NodeLoad] = [:]
-        for desired in self where desired.app.name != app {
-            for (id, node) in desired.assignment.entries {
-                if let service = desired.app.service(named: id.service) { load[node, default: NodeLoad()].add(service) }
-            }
-        }
-        return load
-    }
-}
-
-extension PlacementInput {
-    /// The messages of `failure`, with the details that a user needs to act on them.
-    func explain(_ failure: PlacementErrors) -> String {
-        let lines = failure.errors.map { error -> String in
-            guard case .noNodes = error.reason, !reasons.isEmpty else { return error.description }
-            return "\(error): " + reasons.values.sorted().joined(separator: "; ")
-        }
-        // sctl prints an error on one line.
-        return lines.joined(separator: ";\n")
     }
 }

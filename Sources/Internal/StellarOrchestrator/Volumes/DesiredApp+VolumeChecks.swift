@@ -28,8 +28,10 @@ extension DesiredApp {
             let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
             let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
             let steps =
-                users.map { "sctl stop \($0)" } + ["sctl volumes rename \(old) \(volume)", "this deploy again"]
-                + (users.isEmpty ? [] : ["sctl start \(app.name)"])
+                users.map { "\(Remedy("stop", $0))" } + [
+                    "\(Remedy("volumes", "rename", old, volume))", "this deploy again",
+                ]
+                + (users.isEmpty ? [] : ["\(Remedy("start", app.name))"])
             throw AppError(
                 .failedPrecondition,
                 "volume \(volume) would start empty, while volume \(old) has data and would no longer be used. To keep the data, run "
@@ -42,7 +44,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "the subpath of volume \(volume) would change from \"\(old)\" to \"\(new)\", so the service would no longer see its "
-                    + "files. If you have moved the files (for example with sctl run), or want to start without them, deploy with "
+                    + "files. If you have moved the files (for example with \(Remedy("run"))), or want to start without them, deploy with "
                     + "--allow-empty-volumes"
             )
         }
@@ -63,7 +65,7 @@ extension DesiredApp {
         throw AppError(
             .failedPrecondition,
             "\(new.source) is a \(here) here, but a \(there) in volume \(old), so the app would start without that data. "
-                + "Replace it with the \(there) from sctl volumes export \(old), and deploy again. "
+                + "Replace it with the \(there) from \(Remedy("volumes", "export", old)), and deploy again. "
                 + "To start with empty data instead, deploy with --allow-empty-volumes"
         )
     }
@@ -129,7 +131,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "\(replica) needs volume \(first.volume) on \(first.node) and volume \(other.volume) on \(other.node). Move one of "
-                    + "them first: sctl volumes move \(other.volume) --to \(first.node)"
+                    + "them first: \(Remedy("volumes", "move", other.volume, "--to", first.node))"
             )
         }
         for (replica, ids) in volumeUsers {
@@ -143,7 +145,7 @@ extension DesiredApp {
                 throw AppError(
                     .failedPrecondition,
                     "volume \(own) is on \(home) and volume \(other) is on \(node), but their services share files or a network "
-                        + "namespace. Move one of them first: sctl volumes move \(other) --to \(home)"
+                        + "namespace. Move one of them first: \(Remedy("volumes", "move", other, "--to", home))"
                 )
             }
         }
@@ -159,6 +161,7 @@ extension App {
 extension Volume {
     fileprivate func downloadAdvice(in app: String) -> String {
         let target = isFile ? "-O > \(source)" : "-C \(source)"
-        return "To copy those files into the project first: sctl volumes export \(app).\(name) | tar -x \(target)"
+        return
+            "To copy those files into the project first: \(Remedy("volumes", "export", "\(app).\(name)")) | tar -x \(target)"
     }
 }

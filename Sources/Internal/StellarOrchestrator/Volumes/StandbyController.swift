@@ -131,7 +131,8 @@ actor StandbyController {
         do {
             // `VolumeCommands` would convert the error, and lose the node that caused it.
             let known = context.cache.volumeCatalog(of: copy.volume.app)
-            _ = try await context.agent.perform(VolumeRequest(.copy(to: copy.node), volumes, known: known)) { _ in }
+            let request = VolumeRequest(.copy(to: copy.node), volumes, known: known)
+            _ = try await context.agent.perform(request, by: .daemon) { _ in }
             context.cache.refresh(copy.volume.app)
             due[copy] = start + interval
             failures[copy] = nil

@@ -32,7 +32,7 @@ extension VolumeCommands {
                 throw AppError(
                     .failedPrecondition,
                     "the primary of volume \(volume) is on \(home). Restore it there, or move it first: "
-                        + "sctl volumes move \(volume) --to \(node ?? "")"
+                        + "\(Remedy("volumes", "move", volume, "--to", node ?? ""))"
                 )
             }
             try checkUnused(volume)
@@ -43,7 +43,10 @@ extension VolumeCommands {
             let reason = home.isEmpty ? "has several primaries" : "is on \(home), which is unreachable"
             throw AppError(.failedPrecondition, "volume \(volume) \(reason). Choose the node to restore to with --node")
         case .deleted:
-            throw AppError(.notFound, "volume \(volume) was deleted. Create it first: sctl volumes create \(volume)")
+            throw AppError(
+                .notFound,
+                "volume \(volume) was deleted. Create it first: \(Remedy("volumes", "create", volume))"
+            )
         }
     }
 }

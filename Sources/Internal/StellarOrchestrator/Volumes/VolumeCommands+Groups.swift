@@ -17,8 +17,7 @@ extension VolumeCommands {
         let nodes = await context.nodes()
         var next = desired.moving(volumes, to: node)
         let canStay = nodes.contains {
-            Node(id: $0.id, labels: $0.labels).takesApps(of: desired.group, isNewcomer: context.store.isNewcomer($0.id))
-                && $0.isAvailable && context.store.schedule(of: $0.id) != .draining
+            $0.labels.group == desired.group && $0.isAvailable && context.store.schedule(of: $0.id) != .draining
         }
         let target = context.store.group(of: node)
         let isUsed = volumes.contains { !desired.app.services(using: $0).isEmpty }
@@ -40,8 +39,9 @@ extension VolumeCommands {
         try await context.witnesses.publishing(app) {
             try await context.withApp(app) {
                 guard context.cache.current.apps[app] != nil else { return }
-                do { _ = try await context.writer.commit(.changeGroup(app, group: group)) } catch let error as AppError
-                {
+                do {
+                    _ = try await context.writer.commit(ChangeRequest(.changeGroup(app, group: group), by: requester))
+                } catch let error as AppError {
                     throw AppError(error.code, "the data has moved, but \(app) keeps its group: \(error.message)")
                 }
             }

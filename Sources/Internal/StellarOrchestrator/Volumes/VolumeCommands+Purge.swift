@@ -28,7 +28,10 @@ extension VolumeCommands {
         }
         let nodes = Set(holders + trash.map(\.node)).sorted()
         guard !nodes.isEmpty else {
-            throw AppError(.notFound, "no matching data for \"\(name)\" (see: sctl volumes list --trash)")
+            throw AppError(
+                .notFound,
+                "no matching data for \"\(name)\" (see: \(Remedy("volumes", "list", "--trash", "--all-apps")))"
+            )
         }
         guard isConfirmed else {
             var parts = trash.map {
@@ -73,7 +76,7 @@ extension VolumeCommands {
         throw AppError(
             first.code,
             "the trash still has data of volume \(volume) on \(failures.map(\.message).joined(separator: " and ")). "
-                + "To try again: sctl volumes delete \(volume) --purge --trash-only"
+                + "To try again: \(Remedy("volumes", "delete", volume, "--purge", "--trash-only"))"
         )
     }
 }

@@ -17,6 +17,7 @@ package struct VolumeCommands: Sendable {
     }
 
     let context: OrchestratorContext
+    let requester: Requester
 
     /// The reports of the volumes that `name` (a volume, app, service or replica) selects. Fetches the latest volume claims
     /// from the other nodes first.
@@ -27,7 +28,7 @@ package struct VolumeCommands: Sendable {
         let named = Set(context.cache.volumes(named: name, among: all.map(\.volume)))
         let reports = all.filter { named.contains($0.volume) }
         guard !reports.isEmpty else {
-            throw AppError(.notFound, "no volume matches \"\(name)\" (see: sctl volumes list)")
+            throw AppError(.notFound, "no volume matches \"\(name)\" (see: \(Remedy("volumes", "list", "--all-apps")))")
         }
         return reports
     }
@@ -70,8 +71,10 @@ package struct VolumeCommands: Sendable {
         let app = volumes[0].app
         let desired = context.cache.current.apps[app]
         if let hold = desired?.restore { throw AppError(.failedPrecondition, hold.explanation) }
-        // A move would make a running rollout fail. A paused one may be waiting for exactly this move.
-        if desired?.rollout?.state != .paused { try desired?.checkNoRollout() }
+        // A move would make a running rollout fail. One that waits for a node may need exactly this move.
+        if desired?.isWaitingForNode(available: await context.nodes().availableIDs) == false {
+            try desired?.checkNoRollout()
+        }
         let slots = desired?.slots(using: volumes) ?? []
         if let slot = slots.first(where: \.service.isGlobal) {
             throw AppError(
@@ -85,7 +88,7 @@ package struct VolumeCommands: Sendable {
             throw AppError(
                 .failedPrecondition,
                 "\(app).\(service.name) also has bind mounts, which do not move. Copy them yourself, and then specify "
-                    + "the node: sctl volumes move \(volumes[0]) --to NODE"
+                    + "the node: \(Remedy("volumes", "move", volumes[0], "--to", "NODE"))"
             )
         }
         let target = try await target(
@@ -102,7 +105,7 @@ package struct VolumeCommands: Sendable {
         guard isConfirmed || relocation.notes.isEmpty else {
             throw AppError(
                 .failedPrecondition,
-                "nothing was moved. \(relocation.notes.joined(separator: " ")) To continue: sctl volumes move \(volumes[0]) --to \(target.id) --yes"
+                "nothing was moved. \(relocation.notes.joined(separator: " ")) To continue: \(Remedy("volumes", "move", volumes[0], "--to", target.id, "--yes"))"
             )
         }
         progress(VolumeProgress(.pulling))
@@ -179,7 +182,7 @@ package struct VolumeCommands: Sendable {
                 .failedPrecondition,
                 input.nodes.allSatisfy { groups.contains($0.group) }
                     ? "no other node \(problem)"
-                    : "no other node of the same group \(problem); to leave the group: sctl volumes move \(volumes[0]) --to NODE"
+                    : "no other node of the same group \(problem); to leave the group: \(Remedy("volumes", "move", volumes[0], "--to", "NODE"))"
             )
         }
         throw AppError(.failedPrecondition, reason ?? "\(requested) has no room for \(replicas)")
@@ -208,7 +211,8 @@ package struct VolumeCommands: Sendable {
             let problem = first.condition == .conflict ? first.problem(now: context.clock.unixSeconds) : nil
             throw AppError(
                 .failedPrecondition,
-                problem ?? "no reachable node has a copy of volume \(first.volume) (see: sctl volumes list)"
+                problem
+                    ?? "no reachable node has a copy of volume \(first.volume) (see: \(Remedy("volumes", "list", first.volume)))"
             )
         }
         // If only some volumes of the group are broken, the others keep their primaries.
@@ -219,7 +223,10 @@ package struct VolumeCommands: Sendable {
         }
         let losses = try group.map { report in
             guard let holder = report.holders.first(where: { $0.node == node }) else {
-                throw AppError(.notFound, "\(node) has no copy of volume \(report.volume) (see: sctl volumes list)")
+                throw AppError(
+                    .notFound,
+                    "\(node) has no copy of volume \(report.volume) (see: \(Remedy("volumes", "list", report.volume)))"
+                )
             }
             let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
             let writes =
@@ -292,7 +299,10 @@ package struct VolumeCommands: Sendable {
         let newest = items.max { $0.item.hasOlderData(than: $1.item) }
         guard let volume = VolumeID(name), let (node, found) = original ?? newest
         else {
-            throw AppError(.notFound, "no matching data for \"\(name)\" in the trash (see: sctl volumes list --trash)")
+            throw AppError(
+                .notFound,
+                "no matching data for \"\(name)\" in the trash (see: \(Remedy("volumes", "list", "--trash", "--all-apps")))"
+            )
         }
         try checkAccess(to: [volume])
         await context.witnesses.catchUp(volume.app)
@@ -379,7 +389,7 @@ package struct VolumeCommands: Sendable {
         guard renamed.app == report.volume.app else {
             throw AppError(
                 .invalidArgument,
-                "cannot rename a volume into another app; use sctl volumes export and import"
+                "cannot rename a volume into another app; use \(Remedy("volumes", "export")) and import"
             )
         }
         guard report.condition == .ready, let node = report.primary?.node else {
@@ -425,7 +435,7 @@ package struct VolumeCommands: Sendable {
         if let node, node == home, !report.others.contains(where: { $0.node == node }) {
             throw AppError(
                 .failedPrecondition,
-                "\(node) has the primary of volume \(volume), not a copy. To see which nodes have copies: sctl volumes list \(volume)"
+                "\(node) has the primary of volume \(volume), not a copy. To see which nodes have copies: \(Remedy("volumes", "list", volume))"
             )
         }
         if node == nil { try checkUnused(volume) }
@@ -468,7 +478,6 @@ package struct VolumeCommands: Sendable {
     /// node that performs the action checks its own copy again.
     package func checkAccess(to volumes: [VolumeID]) throws {
         guard let app = volumes.first?.app else { return }
-        let requester = Requester.current
         try requester.checkAccess(to: App(name: app))
         try requester.checkAccess(toExisting: context.cache.current.apps[app])
         for holder in context.store.volumes(of: app) where volumes.contains(holder.id) {
@@ -481,7 +490,7 @@ package struct VolumeCommands: Sendable {
         guard let replica = context.cache.current.apps[volume.app]?.replicas(using: volume).first else { return }
         throw AppError(
             .failedPrecondition,
-            "volume \(volume) is in use by \(replica). Stop it first: sctl stop \(replica.app).\(replica.service)\(hint)"
+            "volume \(volume) is in use by \(replica). Stop it first: \(Remedy("stop", "\(replica.app).\(replica.service)"))\(hint)"
         )
     }
 
@@ -502,14 +511,18 @@ package struct VolumeCommands: Sendable {
         let app = volumes[0].app
         let request = VolumeRequest(action, volumes, known: context.cache.volumeCatalog(of: app))
         do {
-            let entries = try await context.agent(of: try await availableNode(node)).perform(request, progress)
+            let entries = try await context.agent(of: try await availableNode(node)).perform(
+                request,
+                by: requester,
+                progress
+            )
             try? await context.witnesses.publishing(app) { try await context.store.take(entries) }
             context.cache.refresh(app)
         } catch let error as NodeUnreachable {
             throw AppError(
                 .unavailable,
                 "lost contact with \(node), so the outcome is unknown: \(error.reason.message). To see which node has the data: "
-                    + "sctl volumes list \(app)"
+                    + "\(Remedy("volumes", "list", app))"
             )
         } catch {
             throw AppError(of: error)
@@ -527,9 +540,8 @@ package struct VolumeCommands: Sendable {
         }
         let slots = desired.slots(using: outcome.volumes)
         let nodes = Set(reports.compactMap(\.primary?.node) + [outcome.node])
-        let result = await context.dispatcher.apply(records, AppPlan(from: nil, to: desired), on: nodes, .noticed) {
-            _ in
-        }
+        let plan = AppPlan(from: nil, to: desired)
+        let result = await context.dispatcher.apply(records, plan, on: nodes, .noticed, by: requester) { _ in }
         if let error = SlotFailure.error(
             result.failures.filter { failure in slots.contains { $0.id == failure.id } },
             withLog: true

@@ -1,6 +1,6 @@
 package import StellarSystem
 
-/// The access control components of a node in a secured cluster.
+/// The access control components of a node.
 package struct AccessParts: Sendable {
     package var identity: NodeIdentity
     package var records: AccessRecords

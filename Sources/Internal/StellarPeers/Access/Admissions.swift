@@ -84,7 +84,7 @@ package final class Admissions: Sendable {
         (self.keys, self.members, self.isNear, self.logger) = (keys, members, isNear, logger)
     }
 
-    // MARK: Join and login requests
+    // MARK: Join requests
 
     package func join(_ requests: Requests, _ responses: Responses, _ caller: Caller) async throws {
         let address = try count(caller)
@@ -94,7 +94,7 @@ package final class Admissions: Sendable {
         guard !authority.isInRotation else {
             throw StellarError(
                 .unavailable,
-                "the cluster is rotating its CA; if the rotation failed, run it again: sctl cluster rotate"
+                "the cluster is rotating its CA; if the rotation failed, run it again: \(Remedy("cluster", "rotate"))"
             )
         }
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
@@ -143,33 +143,13 @@ package final class Admissions: Sendable {
         )
     }
 
-    /// Exchanges a login token for credentials.
-    package func login(token: String, _ caller: Caller) async throws -> AccessGrantResponse {
-        let address = try count(caller)
-        let known = try await use(JoinToken(token), forLogin: true)
-        logger.notice(
-            "issued a login",
-            metadata: ["name": "\(known.login.name)", "address": "\(address)", "token": "\(known.id)"]
-        )
-        events?.add(
-            .loginIssued,
-            of: CallLog.subject,
-            "issued login \(known.login.name) to \(address): token \(known.id)",
-            fields: ["name": known.login.name]
-        )
-        return try await Credentials(identity: identity, records: records).grant(known.login, by: known.createdBy)
-    }
-
-    /// Requires TLS and applies the rate limit to an unauthenticated request.
+    /// Applies the rate limit to an unauthenticated request.
     ///
     /// - Returns: The caller's IP address.
     private func count(_ caller: Caller) throws -> String {
-        guard caller.usesTLS else {
-            throw StellarError(.failedPrecondition, "this call requires TLS because the response contains keys")
-        }
         let address = HostPort(caller.address)?.host ?? caller.address
         guard rate.withLock({ $0.allows(address, now: clock.now) }) else {
-            throw StellarError(.resourceExhausted, "too many join and login requests; try again in a moment")
+            throw StellarError(.resourceExhausted, "too many join requests; try again in a moment")
         }
         return address
     }
@@ -222,7 +202,7 @@ package final class Admissions: Sendable {
             throw StellarError(
                 .alreadyExists,
                 "a live node named \(name) already exists; choose another name with --node-name. To replace that node, "
-                    + "stop it and then approve this one with sctl cluster admit."
+                    + "stop it and then approve this one with \(Remedy("cluster", "admit"))."
             )
         }
     }
@@ -233,11 +213,11 @@ package final class Admissions: Sendable {
         _ caller: Caller,
         wait: () async throws -> Void
     ) async throws -> String {
-        if !hello.token.isEmpty { return "token \(try await use(JoinToken(hello.token), forLogin: false).id)" }
+        if !hello.token.isEmpty { return "token \(try await use(JoinToken(hello.token)).id)" }
         if mode == .token {
             throw StellarError(
                 .permissionDenied,
-                "this cluster requires a join token; create one with: sctl cluster token create"
+                "this cluster requires a join token; create one with: \(Remedy("cluster", "token", "create"))"
             )
         }
         if try await windowAdmits(hello, from: caller) { return "admission window" }
@@ -271,21 +251,21 @@ package final class Admissions: Sendable {
         let networks = records.windowEnd(of: [.manual], now: now) == nil ? "private network" : "network"
         return
             "the admission window is open until \(WallClock.rfc3339(end)): any host on a directly connected \(networks) "
-            + "can join and control the cluster; to close it: sctl cluster admission close"
+            + "can join and control the cluster; to close it: \(Remedy("cluster", "admission", "close"))"
     }
 
     /// Validates a token and consumes one use.
     ///
     /// Gossip is slower than a second use at another node, so every use syncs with the same few nodes before and after. Two
     /// nodes can still both consume the last use during a network partition, or at the same instant.
-    private func use(_ token: JoinToken, forLogin: Bool) async throws -> AccessToken {
+    private func use(_ token: JoinToken) async throws -> AccessToken {
         // A stranger without a token must not cause any syncing.
-        _ = try validRecord(of: token, forLogin: forLogin)
+        _ = try validRecord(of: token)
         let live = await members().filter { $0.state == .alive }.ranked(for: token.id, by: \.name)
         let witnesses = live.prefix(Self.tokenWitnesses).map(\.name).filter { $0 != identity.own.name }
         await records.store.sync(with: witnesses)
         let used = try await turn.withLock(token.id) {
-            var known = try validRecord(of: token, forLogin: forLogin)
+            var known = try validRecord(of: token)
             known.uses -= 1
             try await records.setToken(token.id, known.uses > 0 ? known : nil)
             return known
@@ -294,14 +274,14 @@ package final class Admissions: Sendable {
         return used
     }
 
-    private func validRecord(of token: JoinToken, forLogin: Bool) throws -> AccessToken {
+    private func validRecord(of token: JoinToken) throws -> AccessToken {
         guard token.isFor(try identity.authority), let known = records.token(token.id),
-            Digest.isEqual(Array(known.hash), forLogin ? token.loginHash : token.hash), known.uses > 0,
+            Digest.isEqual(Array(known.hash), token.hash), known.uses > 0,
             known.expiry.seconds > WallClock.now()
         else {
             throw StellarError(
                 .permissionDenied,
-                "the token is unknown, used up, expired or not a \(forLogin ? "login" : "join") token; create a new one"
+                "the token is unknown, used up or expired; create a new one"
             )
         }
         return known
@@ -332,7 +312,8 @@ package final class Admissions: Sendable {
         logger.notice(
             "a node is waiting to be admitted",
             metadata: [
-                "node": "\(name)", "address": "\(address)", "command": "sctl cluster admit \(name) \(code.text)",
+                "node": "\(name)", "address": "\(address)",
+                "command": "\(Remedy("cluster", "admit", name, code.text).commandLine())",
             ]
         )
         let end = clock.now + Self.waitLimit

@@ -26,10 +26,10 @@ package struct BearerTokens: Sendable {
     private let lock = AsyncLock()
     private let recentLinks = RecentLinks()
 
-    /// - Parameter cluster: The cluster's id; nil for an open cluster. Tokens from before it was secured are not valid.
-    package init(store: any StoreBackend, cluster: String?, clock: HostClock, random: RandomSource = .system) {
+    /// - Parameter cluster: The cluster's id. Tokens of other clusters are not valid.
+    package init(store: any StoreBackend, cluster: String, clock: HostClock, random: RandomSource = .system) {
         self.store = store
-        self.cluster = cluster ?? "open"
+        self.cluster = cluster
         self.clock = clock
         self.random = random
     }
@@ -45,7 +45,6 @@ package struct BearerTokens: Sendable {
             name: name
         )
         owner.apps = caller.identity?.apps ?? []
-        owner.shared = requester.shared
         let now = clock.unixSeconds
         let end = min(now + Self.sessionLifetime, caller.certificate?.expiry ?? .max)
         var link = BearerToken(kind: .link, identity: owner.uri, createdAt: now, expiresAt: end)
@@ -91,7 +90,6 @@ package struct BearerTokens: Sendable {
                 $0.name = owner.name
                 $0.role = owner.role.rawValue
                 $0.apps = owner.apps
-                $0.shared = owner.shared
                 $0.createdBy = row.value.createdBy
                 $0.created.seconds = row.value.createdAt
                 $0.expiry.seconds = row.value.expiresAt

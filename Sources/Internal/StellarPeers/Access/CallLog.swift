@@ -9,14 +9,11 @@ package import StellarState
 /// `admin` role are logged at info level, and others at debug level.
 package struct CallLog: Sendable {
     package var logger: Logger
-    /// Whether the cluster is open, in which case callers have no verified names.
-    package var isOpen = false
     /// Receives an event for each change, except changes to apps, which emit their own events.
     package var events: EventLog?
 
-    package init(logger: Logger, isOpen: Bool = false, events: EventLog? = nil) {
+    package init(logger: Logger, events: EventLog? = nil) {
         self.logger = logger
-        self.isOpen = isOpen
         self.events = events
     }
 
@@ -29,15 +26,12 @@ package struct CallLog: Sendable {
         var name: String { "\(method.service.split(separator: ".").last ?? "")/\(method.name)" }
         var subject: String { String(decoding: call.subject.utf8.prefix(Self.maximumSubjectBytes), as: UTF8.self) }
         if error == nil, level == .info, !Self.reporting.contains(method.service), !Self.reading.contains(method) {
-            let words = [
-                Self.actions[method] ?? "called \(name)", subject,
-                isOpen ? "(from \(caller.address))" : "(by \(caller.name))",
-            ]
+            let words = [Self.actions[method] ?? "called \(name)", subject, "(by \(caller.name))"]
             events?.add(
                 .call,
                 of: Self.subject,
                 words.filter { !$0.isEmpty }.joined(separator: " "),
-                fields: ["method": name, "name": subject, "user": isOpen ? "" : caller.name]
+                fields: ["method": name, "name": subject, "user": caller.name]
             )
         }
         guard logger.logLevel <= level else { return }
@@ -46,7 +40,7 @@ package struct CallLog: Sendable {
             "took": "\(GoDuration.format(.milliseconds(Int(duration / .milliseconds(1)))))",
         ]
         if !subject.isEmpty { metadata["about"] = "\(subject)" }
-        if !isOpen { metadata["by"] = isUnauthenticated ? "unknown" : "\(caller.name)" }
+        metadata["by"] = isUnauthenticated ? "unknown" : "\(caller.name)"
         if caller.identity?.role == .node, let uri = call.metadata[Requester.header],
             let client = AccessIdentity(uri: uri)
         {
@@ -75,7 +69,6 @@ package struct CallLog: Sendable {
         StellarMethods.Backups.reinstate: "reinstated a replaced or removed node",
         StellarMethods.Backups.verify: "verified the backups",
         StellarMethods.Backups.restore: "restored a backup of",
-        StellarMethods.Backups.applyRestore: "restored the data of",
         StellarMethods.Cluster.evict: "evicted node",
         StellarMethods.Cluster.label: "changed the labels of",
         StellarMethods.Cluster.forget: "forgot node",
@@ -84,6 +77,7 @@ package struct CallLog: Sendable {
         StellarMethods.Cluster.schedule: "changed the scheduling of",
         StellarMethods.Dashboard.publish: "changed the dashboard's host name",
         StellarMethods.Images.push: "pushed image",
+        StellarMethods.Images.pull: "pulled image",
         StellarMethods.Images.delete: "removed image",
         StellarMethods.Images.prune: "pruned images",
         StellarMethods.Images.login: "logged in to registry",
@@ -94,8 +88,6 @@ package struct CallLog: Sendable {
         StellarMethods.Monitor.testReceiver: "tested alert receiver",
         StellarMethods.Nameserver.create: "created DNS record",
         StellarMethods.Nameserver.delete: "deleted DNS record",
-        StellarMethods.Node.pullImage: "pulled image",
-        StellarMethods.Proxy.reload: "reloaded the proxy",
         StellarMethods.Proxy.setCertificate: "changed the certificate of",
         StellarMethods.Secrets.set: "set secret",
         StellarMethods.Secrets.delete: "deleted secret",
@@ -115,9 +107,8 @@ package struct CallLog: Sendable {
     /// see.
     package static let reading: Set<RPCMethod> = [
         StellarMethods.Backups.planRestore,
-        StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
-        StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
-        StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule, StellarMethods.Backups.list,
+        StellarMethods.Access.status, StellarMethods.Proxy.config,
+        StellarMethods.Volumes.backup, StellarMethods.Backups.list,
         StellarMethods.Cluster.checkRemoval,
     ]
     /// The subject is truncated because the caller controls it.

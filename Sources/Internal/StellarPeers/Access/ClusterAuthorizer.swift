@@ -5,7 +5,7 @@ package import StellarRPC
 package import StellarState
 import StellarSystem
 
-/// The authorizer of a secured cluster. A client with a cluster certificate may call the methods that ``MethodAccess``
+/// The API's authorizer. A client with a cluster certificate may call the methods that ``MethodAccess``
 /// allows for its role. Local users are trusted only on the Unix socket: over TCP, root looks the same as root in a
 /// container on the host network.
 ///
@@ -36,17 +36,17 @@ package struct ClusterAuthorizer: RPCAuthorizer {
     package func authorize(_ caller: Caller, calling method: RPCMethod) throws {
         guard case .role(let needed) = MethodAccess.needed(for: method) else { return }
         guard let role = role(of: caller) else {
-            throw RPCError(
-                .unauthenticated,
-                "you are not logged in to this cluster. Run sctl as root on one of its nodes, or run sctl login with a "
-                    + "login file from: sctl cluster access grant NAME --role ROLE"
-            )
+            let advice =
+                caller.identity?.role == .node
+                ? "The node that you are calling from was removed or replaced. If it has only just joined, try again"
+                : "Run \(Remedy("login")) with a new login file from: \(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE"))"
+            throw RPCError(.unauthenticated, "you are not logged in to this cluster. \(advice)")
         }
         guard role.includes(needed) else {
             let advice =
                 needed == .node
                 ? "Only nodes have that role."
-                : "An admin can create such a login with: sctl cluster access grant NAME --role \(needed.rawValue)"
+                : "An admin can create such a login with: \(Remedy("cluster", "access", "grant", "NAME", "--role", needed.rawValue))"
             let service = method.service.split(separator: ".").last ?? ""
             throw RPCError(
                 .permissionDenied,
@@ -78,13 +78,5 @@ package struct ClusterAuthorizer: RPCAuthorizer {
         }
         guard let acceptedNodes, let fingerprint = caller.certificate?.fingerprint else { return check() }
         return acceptedNodes.role(of: fingerprint, check: check)
-    }
-}
-
-extension ClusterAuthorizer {
-    /// Creates an authorizer for callers whose identity is already verified: the sockets of apps, and the HTTP gateway. Their
-    /// roles apply in an open cluster too.
-    package init(rolesOnlyWith events: EventLog, logger: Logger) {
-        self.init(cluster: "", isRevoked: { _, _ in false }, events: events, logger: logger)
     }
 }

@@ -100,14 +100,8 @@ package struct ClusterJoiner: Sendable {
 
     /// Returns a ``StartError`` if the failure is permanent, or nil if it is worth retrying.
     private static func final(_ error: RPCError, _ address: String) -> StartError? {
-        let reason: String
-        switch (error.tls?.code, error.code) {
-        case (.notTLS?, _), (_, .unimplemented):
-            reason = "its cluster is not secured; start this node with --insecure to join it"
-        case (_, .permissionDenied), (_, .invalidArgument): reason = error.message
-        default: return nil
-        }
-        return StartError("\(address) refused to admit this node: \(reason)", status: .badConfiguration)
+        guard error.code == .permissionDenied || error.code == .invalidArgument else { return nil }
+        return StartError("\(address) refused to admit this node: \(error.message)", status: .badConfiguration)
     }
 
     package func ask(_ address: String) async throws -> NodeIdentity {
@@ -137,7 +131,7 @@ package struct ClusterJoiner: Sendable {
             CertificateAuthority(certificate: admission.authorityCertificate, key: admission.authorityKey),
             in: directory
         )
-        logger.notice("admitted to a secured cluster", metadata: ["cluster": "\(identity.own.cluster)"])
+        logger.notice("admitted to the cluster", metadata: ["cluster": "\(identity.own.cluster)"])
         return identity
     }
 
@@ -173,7 +167,8 @@ package struct ClusterJoiner: Sendable {
                     logger.notice(
                         "waiting to be admitted; if a cluster node shows the same code, run this command there",
                         metadata: [
-                            "peer": "\(address)", "command": "sctl cluster admit \(node) \(code?.text ?? "")",
+                            "peer": "\(address)",
+                            "command": "\(Remedy("cluster", "admit", node, code?.text ?? "CODE").commandLine())",
                         ]
                     )
                 case .admission(let admission): return admission

@@ -25,7 +25,7 @@ package struct Credentials: Sendable {
     private static let maximumPatterns = 16
 
     /// Validates a request, and returns the identity for its certificate.
-    package func owner(of request: AccessGrantRequest) throws -> AccessIdentity {
+    private func owner(of request: AccessGrantRequest) throws -> AccessIdentity {
         let name = request.name
         guard !name.isEmpty, name.utf8.count <= Self.maximumNameBytes,
             name.utf8.allSatisfy({ (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "/") })
@@ -47,13 +47,8 @@ package struct Credentials: Sendable {
         guard request.apps.isEmpty || role != .admin else {
             throw StellarError(.invalidArgument, "an admin login cannot be limited to apps; use the role deploy")
         }
-        if let problem = request.shared.problem { throw StellarError(.invalidArgument, problem) }
-        guard request.shared.isEmpty || role == .deploy && !request.apps.isEmpty else {
-            throw StellarError(.invalidArgument, "--hosts, --networks and --ports need --role deploy and --apps")
-        }
         var owner = AccessIdentity(cluster: identity.own.cluster, role: role, name: name)
         owner.apps = request.apps
-        owner.shared = request.shared
         return owner
     }
 
@@ -68,7 +63,6 @@ package struct Credentials: Sendable {
         response.credential = .with {
             ($0.name, $0.role, $0.apps, $0.createdBy) = (owner.name, owner.role.rawValue, owner.apps, caller)
             ($0.created.seconds, $0.expiry.seconds) = (now, expiry)
-            $0.shared = owner.shared
         }
         response.cluster = identity.own.cluster
         response.authorityCertificate = authority.certificate
@@ -94,13 +88,11 @@ package struct Credentials: Sendable {
     package func revoke(_ name: String) async throws {
         let found = all(of: name, areNodes: false)
         let makers = found.map { "\($0.role) \($0.name)" }
-        let tokens = records.allTokens().filter {
-            $0.hasLogin && $0.login.name == name || makers.contains($0.createdBy)
-        }
+        let tokens = records.allTokens().filter { makers.contains($0.createdBy) }
         for token in tokens { try await records.setToken(token.id, nil) }
         let hadBearerTokens = try await bearerTokens.revoke { AccessIdentity(uri: $0.identity)?.name == name }
-        guard !found.isEmpty || !tokens.isEmpty || hadBearerTokens else {
-            throw StellarError(.notFound, "no login named \(name); see: sctl cluster access list")
+        guard !found.isEmpty || hadBearerTokens else {
+            throw StellarError(.notFound, "no login named \(name); see: \(Remedy("cluster", "access", "list"))")
         }
         for credential in found { try await records.revoke(credential) }
     }
@@ -141,7 +133,7 @@ package struct Credentials: Sendable {
         let known = all(of: own.name, areNodes: true)
         guard !records.isRevoked(own.fingerprint) else { return }
         if !known.contains(own) { try await records.add(own) }
-        // Remove stale entries from a restored backup or an earlier release.
+        // Remove stale entries from a restored backup.
         for other in known where other.cluster != own.cluster && other.fingerprint != own.fingerprint {
             try await records.remove(other)
         }

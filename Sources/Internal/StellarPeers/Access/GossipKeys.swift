@@ -7,7 +7,7 @@ import StellarRPC
 package import StellarState
 import StellarSystem
 
-/// Rotates a secured cluster's gossip key weekly, and fetches keys that this node missed while it was disconnected.
+/// Rotates the cluster's gossip key weekly, and fetches keys that this node missed while it was disconnected.
 ///
 /// A node that missed a rotation cannot gossip, but it can still use its certificate to fetch the keys from another
 /// node's API. Rotations therefore never wait for nodes that are down.
@@ -69,7 +69,7 @@ package struct GossipKeys: Sendable {
         if let keeper = rings.first(where: { $0.keys.count > 1 }) {
             throw StellarError(
                 .unavailable,
-                "\(keeper.node) still accepts an old gossip key; run: sctl cluster rotate --gossip-key"
+                "\(keeper.node) still accepts an old gossip key; run: \(Remedy("cluster", "rotate", "--gossip-key"))"
             )
         }
     }
@@ -79,7 +79,7 @@ package struct GossipKeys: Sendable {
         if let last = records.gossipKeyTime {
             guard now - last >= Self.lifetime else { return false }
         } else {
-            // A cluster that used to be open has no recorded rotation time.
+            // Without a recorded time, the key may be of any age.
             guard records.store.hasSynced, await !isAlone() else { return false }
         }
         return await cluster.nodes().availableIDs.min() == cluster.own.id

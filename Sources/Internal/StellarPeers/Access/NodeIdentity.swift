@@ -29,16 +29,14 @@ package struct NodeIdentity: Sendable {
         init(expiry: Int64) { self.expiry = Mutex(expiry) }
     }
 
-    private static let (certificate, key, authority) = ("node.pem", "node.key", "authority.pem")
-
     /// - Returns: nil if the directory does not exist.
     /// - Throws: ``StartError``, naming the file.
     package init?(in directory: String) throws {
         guard access(directory, F_OK) == 0 else { return nil }
-        let certificate = Certificate(pem: try Self.read(Self.certificate, in: directory))
+        let certificate = Certificate(pem: try Self.read(NodeCertificate.certificateFile, in: directory))
         guard let certificate, let own = certificate.uris.lazy.compactMap(AccessIdentity.init).first else {
             throw StartError(
-                "\(directory)/\(Self.certificate) is not a valid node certificate",
+                "\(directory)/\(NodeCertificate.certificateFile) is not a valid node certificate",
                 status: .badConfiguration
             )
         }
@@ -46,7 +44,7 @@ package struct NodeIdentity: Sendable {
         self.directory = directory
         fingerprint = Digest.sha256(certificate.publicKey).hexadecimal
         current = Current(expiry: certificate.expiry)
-        try Disk.requireSecret("\(directory)/\(Self.authority)")
+        try Disk.requireSecret("\(directory)/\(NodeCertificate.authorityFile)")
         _ = try authority
     }
 
@@ -64,9 +62,11 @@ package struct NodeIdentity: Sendable {
     /// The cluster's CA. It is read on every access, because it can change while the daemon runs.
     package var authority: CertificateAuthority {
         get throws {
-            guard let authority = CertificateAuthority(file: try Self.read(Self.authority, in: directory)) else {
+            guard
+                let authority = CertificateAuthority(file: try Self.read(NodeCertificate.authorityFile, in: directory))
+            else {
                 throw StartError(
-                    "\(directory)/\(Self.authority) does not contain the CA's private key",
+                    "\(directory)/\(NodeCertificate.authorityFile) does not contain the CA's private key",
                     status: .badConfiguration
                 )
             }
@@ -80,8 +80,11 @@ package struct NodeIdentity: Sendable {
     /// The node's key pair, which never changes.
     package var keyPair: KeyPair {
         get throws {
-            guard let key = KeyPair(pem: try Self.read(Self.key, in: directory)) else {
-                throw StartError("\(directory)/\(Self.key) is not a valid private key", status: .badConfiguration)
+            guard let key = KeyPair(pem: try Self.read(NodeCertificate.keyFile, in: directory)) else {
+                throw StartError(
+                    "\(directory)/\(NodeCertificate.keyFile) is not a valid private key",
+                    status: .badConfiguration
+                )
             }
             return key
         }
@@ -94,7 +97,12 @@ package struct NodeIdentity: Sendable {
         try current.expiry.withLock { expiry in
             // Both CAs are accepted at this point, so the certificate can be written first.
             if renews { expiry = try renew(by: authority, now: clock.now) }
-            try Disk.replace("\(directory)/\(Self.authority)", with: authority.file, mode: 0o600, isDurable: true)
+            try Disk.replace(
+                "\(directory)/\(NodeCertificate.authorityFile)",
+                with: authority.file,
+                mode: 0o600,
+                isDurable: true
+            )
         }
     }
 
@@ -104,7 +112,9 @@ package struct NodeIdentity: Sendable {
             let member = AccessIdentity(cluster: cluster, role: .node, name: own.name)
             let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: clock.now.expiry)
             // The certificate has the cluster's id, and is written last so that the id shows that both files are there.
-            for (name, text) in [(Self.authority, authority.file), (Self.certificate, certificate)] {
+            for (name, text) in [
+                (NodeCertificate.authorityFile, authority.file), (NodeCertificate.certificateFile, certificate),
+            ] {
                 try Disk.replace("\(directory)/\(name)", with: text, mode: 0o600, isDurable: true)
             }
         }
@@ -124,7 +134,12 @@ package struct NodeIdentity: Sendable {
     /// - Returns: The new expiry time.
     private func renew(by authority: CertificateAuthority, now: CertificateTime) throws -> Int64 {
         let certificate = try authority.issue(own, publicKey: keyPair.publicKey, expiry: now.expiry)
-        try Disk.replace("\(directory)/\(Self.certificate)", with: certificate, mode: 0o600, isDurable: true)
+        try Disk.replace(
+            "\(directory)/\(NodeCertificate.certificateFile)",
+            with: certificate,
+            mode: 0o600,
+            isDurable: true
+        )
         return now.expiry
     }
 
@@ -149,28 +164,25 @@ package struct NodeIdentity: Sendable {
         let new = "\(directory).new"
         try Disk.removeDirectory(new)
         try Disk.makeDirectory(new, mode: 0o700)
-        let files = [(Self.certificate, certificate), (Self.key, key), (Self.authority, authority.file)]
+        let files = [
+            (NodeCertificate.certificateFile, certificate), (NodeCertificate.keyFile, key),
+            (NodeCertificate.authorityFile, authority.file),
+        ]
         for (name, text) in files { try Disk.replace("\(new)/\(name)", with: text, mode: 0o600, isDurable: true) }
         guard rename(new, directory) == 0 else { throw Disk.failure("make", directory) }
         guard let identity = try NodeIdentity(in: directory) else { throw Disk.failure("read", directory) }
         return identity
     }
 
-    private var files: RPCTLSConfiguration.Identity {
-        .init(certificateFile: "\(directory)/\(Self.certificate)", privateKeyFile: "\(directory)/\(Self.key)")
-    }
-
-    private var roots: RPCTLSConfiguration.TrustRoots { .file("\(directory)/\(Self.authority)") }
+    private var files: NodeCertificate { NodeCertificate(owner: own, directory: directory) }
 
     private var earliestClock: TLSClock { TLSClock { [clock] in max(clock.now.earliest, 1) } }
 
-    /// The server's TLS settings. Clients without a certificate or without TLS are let through for
-    /// ``ClusterAuthorizer`` to check.
+    /// The server's TLS settings. A client without a certificate is let through, so that it can ask to join.
     package var server: RPCTLSConfiguration.Server {
         var server = RPCTLSConfiguration.Server(
-            identity: files,
-            clientCertificates: .request(roots),
-            allowsPlaintext: true
+            identity: files.identity,
+            clientCertificates: .request(files.trustRoots)
         )
         (server.requiresTLS13, server.clock) = (true, earliestClock)
         return server
@@ -178,8 +190,7 @@ package struct NodeIdentity: Sendable {
 
     /// The TLS settings for calls to other nodes. ``NodeClients`` appends the node's name to the server URI.
     package var client: RPCTLSConfiguration.Client {
-        let nodes = AccessIdentity.prefix(cluster: own.cluster, .node)
-        var client = RPCTLSConfiguration.Client(trustRoots: roots, serverURI: nodes, identity: files)
+        var client = files.tls
         client.clock = earliestClock
         return client
     }

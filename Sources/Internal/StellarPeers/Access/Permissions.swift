@@ -1,6 +1,6 @@
 import FoundationEssentials
 package import StellarAPI
-import StellarCore
+package import StellarCore
 package import StellarRPC
 package import StellarState
 import StellarSystem
@@ -9,33 +9,19 @@ import SwiftProtobuf
 /// Enforces the role rules that go beyond method access (``MethodAccess``): which data a caller sees, and which
 /// settings it may use in an app.
 package struct Permissions: Sendable {
-    /// nil in an open cluster, where everyone may do everything.
-    var roles: (@Sendable (Caller) -> AccessRole)?
-    package var policy = PrivilegePolicy()
+    private let role: @Sendable (Caller) -> AccessRole
+    package let policy: PrivilegePolicy
 
-    package init(roles: (@Sendable (Caller) -> AccessRole)? = nil, policy: PrivilegePolicy = PrivilegePolicy()) {
-        self.roles = roles
+    package init(policy: PrivilegePolicy = PrivilegePolicy(), role: @escaping @Sendable (Caller) -> AccessRole) {
         self.policy = policy
+        self.role = role
     }
-
-    package var isOpen: Bool { roles == nil }
-
-    private func role(_ caller: Caller) -> AccessRole { roles?(caller) ?? caller.identity?.role ?? .node }
 
     /// Returns an app without the fields that the caller may not see.
     package func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
     package func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
         role(caller).includes(.deploy) ? apps : apps.map(\.withoutSecrets)
-    }
-
-    /// Returns a container without the fields that the caller may not see.
-    package func shown(_ container: RuntimeContainer, to caller: Caller) -> RuntimeContainer {
-        shown([container], to: caller)[0]
-    }
-
-    package func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
-        role(caller).includes(.deploy) ? containers : containers.map(\.withoutSecrets)
     }
 
     /// Whether a caller may learn the names of variables and other secret settings.
@@ -54,8 +40,8 @@ package struct Permissions: Sendable {
     /// The client that a call acts for. If another node relays the call, this is the client of that node.
     ///
     /// - Throws: `StellarError` if the relayed identity is malformed.
-    func requester(of call: RPCServerCall) throws(StellarError) -> Requester {
-        let (caller, role) = (call.caller, role(call.caller))
+    package func requester(of call: RPCServerCall) throws(StellarError) -> Requester {
+        let (caller, role) = (call.caller, self.role(call.caller))
         // Only nodes may speak for others. They have every right already, so the header can only reduce access.
         if role == .node, let uri = call.metadata[Requester.header] {
             guard let relayed = Requester(relayed: uri, policy: policy) else {
@@ -63,21 +49,9 @@ package struct Permissions: Sendable {
             }
             return relayed
         }
-        let name = caller.identity?.name ?? caller.user.flatMap { $0 == 0 ? nil : HostUser.name(of: $0) }
-        return Requester(
-            name: name ?? "",
-            role: role,
-            apps: caller.identity?.apps ?? [],
-            shared: caller.identity?.shared ?? SharedGrant(),
-            policy: policy
-        )
+        let name = caller.userName(metadata: call.metadata)
+        return Requester(name: name, role: role, apps: caller.identity?.apps ?? [], policy: policy)
     }
-
-    /// Runs `body` with ``Requester/current`` set to the client of a call.
-    package func acting<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async throws -> Result {
-        try await Requester.$current.withValue(try requester(of: call), operation: body)
-    }
-
 }
 
 extension ApplicationApp {
@@ -90,7 +64,6 @@ extension ApplicationApp {
             var visible =
                 redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeService($0.redacted) } ?? RuntimeService()
             redacted[replica.spec] = visible
-            visible.clearReplicas()
             visible.name = replica.name
             visible.node = replica.node
             visible.labels = replica.labels
@@ -107,12 +80,15 @@ extension ApplicationApp {
     }
 }
 
-extension RuntimeContainer {
-    /// The container without its OCI spec and its extensions, which contain the environment or a hash of it.
-    var withoutSecrets: RuntimeContainer {
-        var container = self
-        container.clearSpec()
-        container.extensions = [:]
-        return container
+extension Caller {
+    /// Whether a call comes from another daemon. Root on that daemon's node has the same certificate, but is a client.
+    package func isDaemon(metadata: RPCMetadata) -> Bool {
+        identity?.role == .node && metadata[NodeCertificate.rootHeader] == nil
+    }
+
+    /// The name to record for a call that names no other client. It is empty for local root, also if a daemon forwards its call.
+    package func userName(metadata: RPCMetadata) -> String {
+        guard !isDaemon(metadata: metadata) else { return "" }
+        return identity?.name ?? user.flatMap { $0 == 0 ? nil : HostUser.name(of: $0) } ?? ""
     }
 }

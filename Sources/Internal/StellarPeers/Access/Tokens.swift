@@ -4,7 +4,7 @@ import StellarCore
 import StellarState
 import SwiftProtobuf
 
-/// Creates, lists and revokes join tokens and login tokens.
+/// Creates, lists and revokes join tokens.
 package struct Tokens: Sendable {
     private static let defaultLifetime = Duration.seconds(86_400)
     /// Enough for a script that installs many nodes.
@@ -22,16 +22,10 @@ package struct Tokens: Sendable {
         guard request.uses <= Self.maximumUses else {
             throw StellarError(.invalidArgument, "a token can have at most \(Self.maximumUses) uses")
         }
-        // With uses left, the holder could get a new login after the previous one is revoked.
-        guard !request.hasLogin || request.uses <= 1 else {
-            throw StellarError(.invalidArgument, "a login token can be used only once")
-        }
-        if request.hasLogin { _ = try Credentials(identity: identity, records: records).owner(of: request.login) }
         let made = JoinToken(authority: try identity.authority)
         let token = AccessToken.with {
             ($0.id, $0.uses, $0.createdBy) = (made.id, max(1, request.uses), caller)
             ($0.expiry.seconds, $0.hash) = (WallClock.now() + lifetime.components.seconds, Data(made.hash))
-            if request.hasLogin { ($0.login, $0.hash) = (request.login, Data(made.loginHash)) }
         }
         try await records.setToken(made.id, token)
         return .with { ($0.text, $0.token) = (made.text, token.shown) }

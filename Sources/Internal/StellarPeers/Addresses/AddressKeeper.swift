@@ -21,7 +21,7 @@ package actor AddressKeeper {
 
     private let policy: AddressPolicy
     private let cluster: ClusterOperations
-    private let path: String?
+    private let path: String
     private let groups: GroupChooser
     private let logger: Logger
     private let publishing: Controller
@@ -31,11 +31,9 @@ package actor AddressKeeper {
     }
     private var nextCheck: ContinuousClock.Instant?
 
-    /// - Parameter path: The file that keeps a learned address across restarts. nil turns learning off, for a cluster whose
-    ///   nodes have no certificates to verify.
+    /// - Parameter path: The file that keeps a learned address across restarts.
     /// - Parameter isInMainGroup: Whether the node starts a cluster, or is in one that cannot have hidden nodes.
-    package init(policy: AddressPolicy, cluster: ClusterOperations, path: String?, isInMainGroup: Bool, logger: Logger)
-    {
+    package init(policy: AddressPolicy, cluster: ClusterOperations, path: String, isInMainGroup: Bool, logger: Logger) {
         groups = GroupChooser(cluster: cluster, isMain: isInMainGroup)
         self.policy = policy
         self.cluster = cluster
@@ -76,7 +74,7 @@ package actor AddressKeeper {
     package func load() async {
         if case .name = policy.setting {
             discovered = cluster.store.addresses(of: cluster.own.id)?.public ?? []
-        } else if let path, let text = ProcFile.read(path) {
+        } else if let text = ProcFile.read(path) {
             let lines = text.split(whereSeparator: \.isNewline).map { String($0) }
             if lines.first == header { discovered = lines.filter(AddressPolicy.isPublicIPv4) }
         }
@@ -132,7 +130,7 @@ package actor AddressKeeper {
     }
 
     private func learn() async throws {
-        guard let path, policy.learns(local: current.local) else { return }
+        guard policy.learns(local: current.local) else { return }
         if let nextCheck, cluster.clock.now < nextCheck { return }
         guard let response = await ask(), AddressPolicy.isPublicIPv4(response.source) else { return }
         // One failed call back does not withdraw an address that the node still has.

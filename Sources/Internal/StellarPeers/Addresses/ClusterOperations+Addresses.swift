@@ -17,7 +17,7 @@ extension ClusterOperations {
         of caller: Caller
     ) async throws -> PeerNodeCheckAddressResponse {
         guard let identity = caller.identity, identity.role == .node, let source = HostPort(caller.address)?.host else {
-            throw StellarError(.failedPrecondition, "only a node of a secured cluster can have its address checked")
+            throw StellarError(.failedPrecondition, "only a node can have its address checked")
         }
         let node = identity.name
         async let isConfiguredReachable = finds(node, at: request.configured, port: request.port)

@@ -20,7 +20,7 @@ struct GroupChooser {
     private var chosen: String? { recorded == NodeGroups.pending ? nil : recorded }
     var isPending: Bool { chosen == nil && !cluster.store.isForgotten(node) }
 
-    /// The node that claimed its subnet first. A cluster that predates groups is taken to have started there.
+    /// The node that claimed its subnet first. If every node was started with peers, the main group starts there.
     private var oldestNode: String? {
         cluster.store.entries(in: Tables.subnets).min { $0.stamp < $1.stamp }.flatMap { Tables.subnets.key(of: $0) }
     }
@@ -60,8 +60,7 @@ struct GroupChooser {
 
     private func record(_ name: String) async throws {
         guard name != recorded, !cluster.store.isForgotten(node) else { return }
-        let record = NodeGroupRecord(name: name, isNewcomer: cluster.store.isNewcomer(node))
-        try await cluster.store.update(node, in: Tables.nodeGroups, to: record)
+        try await cluster.store.update(node, in: Tables.nodeGroups, to: NodeGroupRecord(name: name))
     }
 
     /// The nodes that answer at a private address, and see the call come from one of this node's. Comparing addresses is

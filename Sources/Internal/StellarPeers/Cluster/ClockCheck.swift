@@ -35,7 +35,7 @@ package enum ClockCheck {
             return ahead + "this is corrected once all nodes have been connected with the right time for a few minutes"
         }
         return ahead + "the correction is waiting for \(absent.joined(separator: ", ")) to come back; "
-            + "if a node is gone for good, run: sctl node remove --gone \(first)"
+            + "if a node is gone for good, run: \(Remedy("node", "remove", "--gone", first))"
     }
 
     private static func isWrong(_ offset: Duration) -> Bool { magnitude(offset) > tolerance }

@@ -2,20 +2,20 @@ package import StellarAPI
 import StellarCore
 package import StellarRPC
 package import StellarRPCProtobuf
-import StellarState
+package import StellarState
 package import SwiftProtobuf
 
 extension ClusterOperations {
-    /// Returns a client for another node's API. Its calls have no deadline and carry ``Requester/current``.
+    /// Returns a client for another node's API. Its calls have no deadline and act for `requester`.
     ///
     /// - Throws: `StellarError` if the node is unknown or unreachable.
-    package func client(of name: String) async throws -> APIClient {
+    package func client(of name: String, for requester: Requester) async throws -> APIClient {
         guard let node = await nodesIncludingUnseen().first(where: { $0.id == name }) else {
             throw StellarError(.notFound, "node \(name) not found")
         }
         guard node.isReachable else { throw StellarError(.unavailable, node.standing) }
         var client = try await clients.client(node, limit: nil)
-        client.options.metadata[Requester.header] = Requester.current.relayed
+        client.options.metadata[Requester.header] = requester.relayed
         return client
     }
 
@@ -26,11 +26,12 @@ extension ClusterOperations {
     package func relay<Request: Message, Response: Message>(
         _ method: RPCMethod,
         to name: String,
+        for requester: Requester,
         _ first: Request,
         _ requests: RPCRequests<Request>,
         _ responses: RPCResponseWriter<Response>
     ) async throws {
-        let client = try await client(of: name)
+        let client = try await client(of: name, for: requester)
         try await client.rpc.withCall(method, sending: Request.self, returning: Response.self, options: client.options)
         { call in
             try await call.send(first)

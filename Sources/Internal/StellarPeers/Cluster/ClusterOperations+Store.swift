@@ -1,14 +1,12 @@
 package import StellarAPI
 import StellarState
-package import StellarStore
+import StellarStore
 import SwiftProtobuf
 
 /// The replication status of the store on each node.
 extension ClusterOperations {
-    /// The default timeout of ``converge(limit:)``.
+    /// How long `Cluster.Converge` waits. Gossip normally takes about a second.
     package static let convergeLimit = Duration.seconds(10)
-    /// The maximum timeout, so that a call does not wait out a network partition that lasts for hours.
-    static let maximumConvergeLimit = Duration.seconds(600)
 
     package func storeHere() -> ClusterStoreStatus {
         let snapshot = store.snapshot()
@@ -54,8 +52,8 @@ extension ClusterOperations {
         }
     }
 
-    /// Waits until the live nodes have received all writes that this node has made so far.
-    package func converge(limit: Duration) async -> [StoreConvergence] {
-        await store.waitConverged(store.ownStamp, within: min(limit, Self.maximumConvergeLimit))
+    /// Waits until the live nodes have received all writes that this node has made so far, and returns those that have.
+    package func converge(limit: Duration) async -> [String] {
+        await store.waitConverged(store.ownStamp, within: limit).filter { $0.state == .reached }.map(\.node)
     }
 }

@@ -3,7 +3,7 @@ import StellarState
 
 /// Compares the keyrings of all nodes, to check whether a change is safe.
 package enum KeyRotation {
-    /// One node's keys, with the primary key first. Empty if the node does not encrypt gossip.
+    /// One node's keys, with the primary key first.
     package struct Ring: Sendable, Hashable {
         package var node: String
         package var keys: [Key]
@@ -27,12 +27,6 @@ package enum KeyRotation {
             return names.isEmpty ? nil : names.joined(separator: ", ")
         }
         func has(_ ring: Ring) -> Bool { ring.keys.contains { $0.fingerprint == fingerprint } }
-        if let plain = names({ $0.keys.isEmpty }) {
-            return StellarError(
-                .failedPrecondition,
-                "gossip is not encrypted on \(plain); to set the first key, start all nodes with --gossip-key"
-            )
-        }
         switch change {
         case .add: return nil
         case .use, .remove:

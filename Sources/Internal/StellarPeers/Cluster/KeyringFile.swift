@@ -1,5 +1,5 @@
+import FoundationEssentials
 import Glibc
-import StellarAPI
 import StellarCore
 package import StellarGossip
 import StellarPlatform
@@ -18,46 +18,29 @@ package struct KeyringFile: Sendable {
     /// Far more than ``KeyringKeeper/maximumKeys`` keys need.
     private static let maximumBytes = 64 << 10
 
-    /// - Returns: nil if the file does not exist.
+    package var exists: Bool { access(path, F_OK) == 0 }
+
     /// - Throws: ``StartError``, which never includes the file's contents.
-    package func load() throws -> Keyring? {
-        guard access(path, F_OK) == 0 else { return nil }
+    package func load() throws -> Keyring {
+        let advice = "copy that file from another node of the cluster"
         try Disk.requireSecret(path)
         guard let text = ProcFile.read(path, limit: Self.maximumBytes) else {
-            throw StartError("cannot read the gossip keys from \(path): \(Errno(rawValue: errno))")
-        }
-        guard let node = try? JSONReader.read(Array(text.utf8), maximumSize: Self.maximumBytes),
-            case .array(let elements) = node.value
-        else {
             throw StartError(
-                "\(path) is not a JSON list of gossip keys; restore it, or remove it",
+                "cannot read the gossip keys from \(path): \(Errno(rawValue: errno)); \(advice)",
                 status: .badConfiguration
             )
         }
-        var keys: [GossipKey] = []
-        for (index, element) in elements.enumerated() {
-            guard case .string(let text) = element.value, let bytes = try? GossipKeyText.read(text),
-                let key = GossipKey(bytes)
-            else {
-                throw StartError(
-                    "\(path): entry \(index + 1) is not a key of 16, 24 or 32 bytes",
-                    status: .badConfiguration
-                )
-            }
-            keys.append(key)
-        }
-        guard let keyring = try? Keyring(keys) else {
-            throw StartError(
-                "\(path) contains no keys; remove the file to run without encryption",
-                status: .badConfiguration
-            )
+        let entries = (try? JSONDecoder().decode([Data].self, from: Data(text.utf8))) ?? []
+        let keys = entries.compactMap { GossipKey(Array($0)) }
+        guard keys.count == entries.count, let keyring = try? Keyring(keys) else {
+            throw StartError("\(path) is not a JSON list of gossip keys; \(advice)", status: .badConfiguration)
         }
         return keyring
     }
 
     /// Saves the keyring atomically and durably.
     package func save(_ keyring: Keyring) throws {
-        let list = JSONNode(.array(keyring.keys.map { JSONNode(.string(GossipKeyText.base64($0.bytes))) }))
+        let list = JSONNode(.array(keyring.keys.map { JSONNode(.string(Data($0.bytes).base64EncodedString())) }))
         try Disk.replace(path, with: list.text(indented: true), mode: 0o600, isDurable: true)
     }
 }

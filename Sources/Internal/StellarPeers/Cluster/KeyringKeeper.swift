@@ -9,19 +9,19 @@ package actor KeyringKeeper {
     /// The limit is low because an undecryptable packet is tried with every key. A rotation needs only two.
     static let maximumKeys = 16
 
-    private var keyring: Keyring?
+    private var keyring: Keyring
     private let file: KeyringFile
     private let gossip: any GossipBackend
     private let turn = AsyncLock()
 
-    package init(_ keyring: Keyring?, file: KeyringFile, gossip: any GossipBackend) {
+    package init(_ keyring: Keyring, file: KeyringFile, gossip: any GossipBackend) {
         self.keyring = keyring
         self.file = file
         self.gossip = gossip
     }
 
-    /// The keys, with the primary key first. Empty if gossip is not encrypted.
-    package var keys: [GossipKey] { keyring?.keys ?? [] }
+    /// The keys, with the primary key first.
+    package var keys: [GossipKey] { keyring.keys }
 
     /// Adds, activates or removes a key. Repeating a change has no effect.
     ///
@@ -32,12 +32,7 @@ package actor KeyringKeeper {
     }
 
     private func changeInTurn(_ change: KeyChange, _ key: GossipKey?, _ fingerprint: String) async throws -> String {
-        guard var changed = keyring else {
-            throw StellarError(
-                .failedPrecondition,
-                "gossip is not encrypted on this node; start the daemon with --gossip-key"
-            )
-        }
+        var changed = keyring
         guard let key = key ?? changed.keys.first(where: { $0.fingerprint == fingerprint }) else {
             if change == .remove { return fingerprint }
             throw StellarError(.notFound, "key \(fingerprint) not found on this node; add it first")

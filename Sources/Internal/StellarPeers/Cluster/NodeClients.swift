@@ -38,7 +38,7 @@ package actor NodeClients {
     private let clock: HostClock
     private let logger: Logger
 
-    /// - Parameter tls: The TLS settings, or nil for plaintext. The node's name is appended to the server URI.
+    /// - Parameter tls: The TLS settings, or nil in tests without certificates. The node's name is appended to the server URI.
     package init(
         tls: RPCTLSConfiguration.Client?,
         isRemoved: @escaping @Sendable (String) -> Bool,
@@ -69,7 +69,7 @@ package actor NodeClients {
     ///
     /// - Parameters:
     ///   - address: `host:port`. Other address forms are rejected, because the value comes from the network.
-    ///   - node: The node's name, which its certificate must match in a secured cluster.
+    ///   - node: The node's name, which its certificate must match.
     ///   - limit: The timeout for each call, or nil for none.
     package func client(_ address: String, of node: String, limit: Duration?) throws -> APIClient {
         guard let endpoint = HostPort(address) else {

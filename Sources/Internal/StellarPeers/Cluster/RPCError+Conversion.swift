@@ -11,14 +11,11 @@ extension RPCError {
         } else if let errors = error as? AppFileErrors {
             self.init(errors)
         } else {
-            let cause = StellarError(of: error)
-            self.init(RPCCode(rawValue: cause.code.rawValue), cause.message)
+            self.init(cause: StellarError(of: error))
         }
     }
 }
 
 extension RPCError: StellarErrorConvertible {
-    package var stellarError: StellarError {
-        StellarError(StellarError.Code(rawValue: code.rawValue) ?? .unknown, message)
-    }
+    package var stellarError: StellarError { cause }
 }

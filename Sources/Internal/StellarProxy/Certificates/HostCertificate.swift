@@ -92,7 +92,7 @@ package struct HostCertificate: Sendable, Hashable {
                 // Repeated failures lead to a rate limit, which must not hide their cause.
                 reason = entry.error.contains("solving challenge") ? cause : "\(cause). Latest error: \(entry.error)"
             }
-            failures[entry.host] = (entry.time, reason)
+            failures[entry.host] = (entry.time, reason.withoutRemedies)
         }
         return failures
     }

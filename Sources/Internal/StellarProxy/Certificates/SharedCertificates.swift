@@ -39,7 +39,7 @@ package actor SharedCertificates {
     private var renewals: [String: (written: Int64, date: Int64)] = [:]
     private var locked: Set<String> = []
     /// Whether to keep this node's CA for private names. Replacing it restarts Caddy and drops requests, so a Caddy
-    /// that was running before this daemon keeps its own. In a newly secured cluster, every node has a different one.
+    /// that was running before this daemon keeps its own.
     private var keepsAuthority = true
     /// The generation of the CA for private names; empty until the first rotation.
     private var generation = ""
@@ -90,13 +90,6 @@ package actor SharedCertificates {
     ///
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
     func setAdded(_ text: String?, for host: String) async throws {
-        guard await !keys().isEmpty else {
-            throw StellarError(
-                .failedPrecondition,
-                "cannot encrypt the private key: the cluster has no gossip key; "
-                    + "set the file paths in the app file instead"
-            )
-        }
         try await turn.withLock {
             try self.added.set(text, for: host)
             _ = try await self.synchronizeInTurn(only: .added)
@@ -136,6 +129,7 @@ package actor SharedCertificates {
                     return !storage.isOrdering(place.name, now: WallClock.now())
                         && storage.date(of: place) == here[place]
                 }
+                if let own = place.withoutStaging { try storage.write(files, to: own) }
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
                 if here[place] != nil { hasNewAuthority = true }

@@ -51,6 +51,15 @@ package struct SharedStoragePath: Sendable, Hashable, Comparable {
         self.path = path
     }
 
+    /// For a challenge from Let's Encrypt's staging CA, the place where Caddy looks for other nodes' challenges.
+    ///
+    /// Caddy retries a failed order there first, which spares the rate limits, but reads only the production CA's challenges.
+    var withoutStaging: SharedStoragePath? {
+        let staging = "acme/acme-staging-v02.api.letsencrypt.org-directory/"
+        guard kind == .challenge, path.hasPrefix(staging) else { return nil }
+        return SharedStoragePath("acme/\(ACMEAuthority().folder)/\(path.dropFirst(staging.count))")
+    }
+
     /// Whether `part` is a valid file name that is not hidden.
     static func isName(_ part: some StringProtocol) -> Bool {
         !part.isEmpty && !part.hasPrefix(".") && part.utf8.count <= 255 && !part.utf8.contains { $0 == 0 || $0 == 0x2f }

@@ -25,6 +25,8 @@ package struct ReplicaDrain: Sendable {
     private let environment: any DrainEnvironment
     private let clock: HostClock
 
+    /// The default timeout while new requests wait for a successor. The app still has its grace period to finish the others.
+    private static let lastReplicaTimeout = Duration.seconds(2)
     /// Added to the drain timeout to give another node time to respond.
     private static let margin = Duration.seconds(1)
     /// How long to keep trying a node that gossips but does not respond. It may be busy, and still routes to the replica.
@@ -60,11 +62,13 @@ package struct ReplicaDrain: Sendable {
         let served = replica.endpoints.filter { $0.protocol == Endpoint.Kind.http.rawValue }.map(\.port)
         let targets = Set(served.map { ProxyTarget(address: replica.address, port: $0) })
         if !targets.isEmpty { expectReplacement(of: id) }
+        let others = directory.serving(["\(id.app).\(id.service)"]).values.joined()
+        let timeout = replica.drainTimeout ?? (others.isEmpty ? Self.lastReplicaTimeout : Service.defaultDrainTimeout)
         let request = PeerNodeDrainRequest.with { message in
             message.node = node
             message.slot = id.description
             message.pid = replica.pid
-            message.timeoutMilliseconds = UInt32(replica.drainTimeout / .milliseconds(1))
+            message.timeoutMilliseconds = UInt32(timeout / .milliseconds(1))
             message.addresses = targets.sorted().map(\.description)
         }
         var nodes = await environment.nodes()
@@ -72,13 +76,19 @@ package struct ReplicaDrain: Sendable {
             let current = cache.current
             nodes = current.apps[id.app].map { current.nodesRouting(to: $0, among: nodes) } ?? []
         }
-        let peers = await responding(among: nodes, until: clock.now + min(Self.busyLimit, replica.drainTimeout))
-        async let sent: Void = environment.send(request, to: peers, limit: replica.drainTimeout + Self.margin)
-        await environment.finishRequests(to: targets, within: replica.drainTimeout)
+        let patience = min(Self.busyLimit, replica.drainTimeout ?? Service.defaultDrainTimeout)
+        let peers = await responding(among: nodes, until: clock.now + patience)
+        async let sent: Void = environment.send(request, to: peers, limit: timeout + Self.margin)
+        await environment.finishRequests(to: targets, within: timeout)
         await sent
+        // The last replica of a version still serves the assets of the pages that it has sent.
+        if !targets.isEmpty, !others.isEmpty, others.allSatisfy({ $0.specification != replica.specification }) {
+            try? await clock.sleep(for: min(ProxyTable.assetGrace, timeout))
+            await environment.finishRequests(to: targets, within: min(ProxyTable.assetGrace, timeout))
+        }
         // If the whole service is being removed, the client's next request fails anyway.
         if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
-            try? await clock.sleep(for: min(Self.nameGrace, replica.drainTimeout))
+            try? await clock.sleep(for: min(Self.nameGrace, timeout))
         }
     }
 

@@ -45,9 +45,7 @@ package struct CaddyProcess: Sendable {
     /// Whether the running Caddy was started from this file, with its present content.
     func wasStarted(from caddy: CaddyBinary) -> Bool {
         let fields = (versionLines.last ?? "").split(separator: " ", maxSplits: 1)
-        if fields.count == 2 { return fields[1] == caddy.stamp }
-        // Stellar 0.4.0 recorded no stamp. This test alone would restart a Caddy behind a wrapper script forever.
-        return running.map { CaddyBinary.stamp(of: "/proc/\($0.pid)/exe") } == caddy.stamp
+        return fields.count == 2 && fields[1] == caddy.stamp
     }
 
     /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
@@ -58,15 +56,14 @@ package struct CaddyProcess: Sendable {
         versionLines.dropLast().elementsEqual(configuration.inheritedSockets.map(\.socket.name))
     }
 
-    /// Caddy's inherited sockets, and then its version and stamp. After a rollback, Stellar 0.4.0 cannot reconfigure a Caddy with such
-    /// sockets. It finds no version in the first line, and therefore restarts Caddy.
+    /// Caddy's inherited sockets, and then its version and stamp.
     private var versionLines: [String] { (ProcFile.read(versionFile) ?? "").split(separator: "\n").map(String.init) }
 
     private var versionFile: String { "\(stateDirectory)/caddy.version" }
     private var pidFile: String { "\(stateDirectory)/caddy.pid" }
     private var outputFile: String { "\(dataDirectory)/caddy.out" }
     var configurationFile: String { "\(stateDirectory)/caddy.json" }
-    private var portsFile: String { "\(stateDirectory)/ports" }
+    private var portFile: String { "\(stateDirectory)/port" }
 
     /// Caddy's process; nil if it is not running.
     package var running: DetachedProcess? {
@@ -76,15 +73,13 @@ package struct CaddyProcess: Sendable {
 
     /// The server that Caddy asks for replicas. The node's nameserver process runs it.
     package func namesServer() throws -> ProxyNamesServer {
-        let ports = try ports()
-        return ProxyNamesServer(
+        ProxyNamesServer(
             table: table,
             storage: storage.directory,
             socketPath: "\(stateDirectory)/names.sock",
             user: CaddyUser.id,
             socketStore: socketStore,
-            port: ports.names,
-            pagesPort: ports.pages
+            pagesPort: try pagesPort()
         )
     }
 
@@ -124,19 +119,16 @@ package struct CaddyProcess: Sendable {
     /// The end of Caddy's standard output and error since its last start.
     package var output: [UInt8] { (try? Disk.tail(outputFile, bytes: 64 << 10)) ?? [] }
 
-    /// Returns the proxy's internal ports. They are kept until the next reboot, so that Caddy and the nameserver find each
-    /// other after one of them restarts.
-    package func ports() throws -> CaddyConfiguration.Ports {
-        let known = (ProcFile.read(portsFile) ?? "").split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }
-        if known.count == 2 { return .init(names: known[0], pages: known[1]) }
-        guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
-            let pages = Self.freePort(SOCK_STREAM, hosts: ProxyLoopback.allCases.map(\.rawValue))
-        else {
+    /// Returns the port of Caddy's internal servers. It is kept until the next reboot, so that Caddy and the nameserver agree
+    /// on it after one of them restarts.
+    package func pagesPort() throws -> UInt16 {
+        if let known = ProcFile.read(portFile).flatMap({ UInt16($0) }) { return known }
+        guard let port = Self.freePort(hosts: ProxyLoopback.allCases.map(\.rawValue)) else {
             throw StellarError(.unavailable, "no free port in \(Self.privilegedPorts) on 127.0.0.1")
         }
         try Disk.makeDirectory(stateDirectory)
-        try Disk.replace(portsFile, with: "\(names) \(pages)\n")
-        return .init(names: names, pages: pages)
+        try Disk.replace(portFile, with: "\(port)")
+        return port
     }
 
     /// Only root can bind these ports. Otherwise, another user could take a port during a restart and redirect Caddy's
@@ -144,11 +136,11 @@ package struct CaddyProcess: Sendable {
     private static let privilegedPorts = PortTable.reserved
 
     /// Returns a port that is free on 127.0.0.N for every N in `hosts`.
-    private static func freePort(_ type: __socket_type, hosts: [UInt8]) -> UInt16? {
+    private static func freePort(hosts: [UInt8]) -> UInt16? {
         for var port in privilegedPorts.shuffled() {
             var sockets: [Int32] = []
             defer { for socket in sockets where socket >= 0 { close(socket) } }
-            for host in hosts { sockets.append(LoopbackSocket.open(type, host: host, port: &port)) }
+            for host in hosts { sockets.append(LoopbackSocket.open(SOCK_STREAM, host: host, port: &port)) }
             if sockets.allSatisfy({ $0 >= 0 }) { return port }
         }
         return nil

@@ -45,7 +45,7 @@ package struct CaddyUser: Sendable {
 
     /// Creates the directories that Caddy uses.
     package func prepare() throws {
-        for path in [dataDirectory, stateDirectory, "\(stateDirectory)/tls"] {
+        for path in [dataDirectory, stateDirectory, "\(stateDirectory)/tls", "\(stateDirectory)/versions"] {
             try Disk.makeDirectory(path)
             // Independent of the umask.
             guard chmod(path, 0o755) == 0 else { throw Disk.failure("change the mode of", path) }

@@ -39,13 +39,13 @@ extension CaddyConfiguration {
         guard version.inheritsSockets else { return [] }
         let servers: [ProxyLoopback] = [.unknownHost, .unavailable, .certificatePermission, .redirect, .waitingRoom]
         var sockets: [ProxySocket] = [.tcp(httpPort), .tcp(httpsPort), .udp(httpsPort)]
-        sockets += servers.map { .loopback($0.target(port: ports.pages)) }
+        sockets += servers.map { .loopback($0.target(port: pagesPort)) }
         return zip(Self.firstDescriptor..., sockets).map { ($0, $1) }
     }
 
     /// All sockets that the daemon holds.
     var sockets: [ProxySocket] {
-        let refusing = [ProxyLoopback.retry, .hold].map { ProxySocket.refusing($0.target(port: ports.pages)) }
+        let refusing = [ProxyLoopback.retry, .hold].map { ProxySocket.refusing($0.target(port: pagesPort)) }
         return refusing + inheritedSockets.map(\.socket)
     }
 

@@ -1,16 +1,11 @@
 import StellarCore
+import StellarState
 
 /// The Caddy routes that refuse clients outside an endpoint's allowed networks.
 struct CaddyClientFilter {
     var configuration: CaddyConfiguration
     /// The routes that answer a refused client.
     var refusal = [CaddyPages.forbidden]
-
-    /// RFC 1918, RFC 6598 (which Tailscale uses), RFC 4193, loopback and link-local addresses.
-    private static let privateNetworks = [
-        "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "fc00::/7", "::1/128",
-        "fe80::/10",
-    ]
 
     /// Matches a single label, a name in a ``PrivateDomain``, or a private IPv4 address.
     private static let hasPrivateHost: JSONNode = {
@@ -23,7 +18,7 @@ struct CaddyClientFilter {
     /// - Parameter networks: ``Endpoint/HTTP/allowedNetworks``.
     func route(allowing networks: [String]) -> JSONNode {
         guard networks.isEmpty else { return .route([.subroute(routes(allowing: networks))]) }
-        return .route([.subroute(routes(allowing: Self.privateNetworks))], match: Self.hasPrivateHost)
+        return .route([.subroute(routes(allowing: HTTPAccess.privateNetworks))], match: Self.hasPrivateHost)
     }
 
     private func routes(allowing networks: [String]) -> [JSONNode] {

@@ -7,18 +7,11 @@ import StellarState
 /// It does not list replicas: Caddy looks them up in ``ProxyNames``. Deploys, scaling and restarts therefore need no reload. Only
 /// hosts with custom settings have a route here, and one catch-all route serves all others.
 package struct CaddyConfiguration: Sendable, Hashable {
-    /// The loopback ports between Caddy and the nameserver.
-    package struct Ports: Sendable, Hashable {
-        /// The nameserver's UDP port on 127.0.0.1. Only the configuration of version 0.4.0 uses it.
-        package var names: UInt16
-        /// The port of Caddy's internal servers, on their `ProxyLoopback` addresses.
-        var pages: UInt16
-    }
-
     package var version: CaddyVersion
     package var httpPort: Int
     package var httpsPort: Int
-    package var ports: Ports
+    /// The port of Caddy's internal servers, on their `ProxyLoopback` addresses.
+    package var pagesPort: UInt16
     /// The CIDR ranges of the CDNs and load balancers in front of this node.
     var trustedProxies: [String] = []
     /// The CA that issues certificates for public names.
@@ -150,7 +143,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
     }
 
     private var tls: JSONNode {
-        let endpoint = JSONNode.text("http://\(ProxyLoopback.certificatePermission.target(port: ports.pages))/")
+        let endpoint = JSONNode.text("http://\(ProxyLoopback.certificatePermission.target(port: pagesPort))/")
         let permission: (String, JSONNode) =
             version.hasPermissionModule
             ? ("permission", .dictionary([("module", .text("http")), ("endpoint", endpoint)])) : ("ask", endpoint)
@@ -209,7 +202,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
 
     private func internalServer(at host: ProxyLoopback, routes: [JSONNode]) -> JSONNode {
         .dictionary([
-            ("listen", .texts([listenAddress(of: .loopback(host.target(port: ports.pages)))])), Self.noAutomaticHTTPS,
+            ("listen", .texts([listenAddress(of: .loopback(host.target(port: pagesPort)))])), Self.noAutomaticHTTPS,
             // These servers also stand in for replicas that use h2c.
             ("protocols", .texts(["h1", "h2c"])), ("routes", .list(routes)),
         ])
@@ -297,7 +290,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")
         let filter = CaddyClientFilter(configuration: self, refusal: [CaddyPages.healthCheck, CaddyPages.forbidden])
         return listed + [filter.route(allowing: [])] + challenge + [
-            .route(CaddyReverseProxy(configuration: self, name: name).handlers)
+            .route(CaddyReverseProxy(configuration: self, name: name).retryingAssets().handlers)
         ]
     }
 
@@ -358,6 +351,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
         let entry: [JSONNode] = [.handler("vars", [("route", .text(route.place.key))]), .subroute([filter])]
         if route.isDashboard { return .route(entry + [proxy.handler(dialing: CaddyUser.gatewayAddress)]) }
+        proxy = proxy.retryingAssets(otherwise: settings.copyResponse)
         return .route(entry + settings.all + directives + proxy.handlers, match: match)
     }
 }

@@ -16,14 +16,19 @@ struct CaddyHandlers {
     var responseHandlers: [JSONNode] {
         let needsErrorRoutes = options.maintenancePage != nil || options.policy == .cookie
         let maintenance: [JSONNode] = needsErrorRoutes ? [CaddyPages.raiseUnavailable] : []
-        guard options.compresses, options.directives.isEmpty else { return maintenance }
+        guard compressesResponse else { return maintenance }
         // The encoder holds back the headers until the body starts, even for content types that it does not compress.
         let copy = JSONNode.handler("copy_response")
         return maintenance + [
             .onResponse(status: [2], headers: ["Content-Type": "text/event-stream*"], [.route([copy])]),
-            .onResponse(status: [2, 4, 5], [.route([Self.encode, copy])]),
+            .onResponse(status: [2, 4, 5], [.route(copyResponse)]),
         ]
     }
+
+    /// The handlers that send a replica's response to the client.
+    var copyResponse: [JSONNode] { (compressesResponse ? [Self.encode] : []) + [.handler("copy_response")] }
+
+    private var compressesResponse: Bool { options.compresses && options.directives.isEmpty }
 
     private var redirect: JSONNode? {
         options.redirect.map { CaddyPages.response(308, headers: ["Location": $0 + "{http.request.uri}"]) }
@@ -82,7 +87,16 @@ struct CaddyHandlers {
 
     private var strippedPath: JSONNode? {
         guard options.stripsPath else { return nil }
-        return .dictionary([("handler", .text("rewrite")), ("strip_path_prefix", .text(options.path))])
+        // `strip_path_prefix` would also merge the slashes in the rest of the path, which may contain a URL.
+        // The pattern sees the path as it was sent. The result starts with exactly one slash, or an app could read a host in it.
+        let segments = options.path.pathParts.map { segment in
+            "/+" + segment.utf8.map { #"(\x\#(String($0, radix: 16))|%\#(String($0, radix: 16)))"# }.joined()
+        }
+        let prefix = JSONNode.text("(?i)^\(segments.joined())(/+|$)")
+        return .handler(
+            "rewrite",
+            [("path_regexp", .list([.dictionary([("find", prefix), ("replace", .text("/"))])]))]
+        )
     }
 }
 

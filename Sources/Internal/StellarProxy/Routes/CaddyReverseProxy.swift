@@ -3,7 +3,8 @@ import StellarNet
 
 /// The Caddy handlers that send a request to a replica.
 ///
-/// A request is retried only if no connection could be made, because only then is it certain that the app has not seen it.
+/// A request is retried only if no connection could be made, because only then is it certain that the app has not seen it. The
+/// exception is a missing asset; see ``retryingAssets(otherwise:)``.
 struct CaddyReverseProxy {
     /// How long Caddy caches the list of a host's replicas.
     static let refresh = "100ms"
@@ -90,7 +91,7 @@ struct CaddyReverseProxy {
 
     private var waitForReplacement: JSONNode {
         let room: JSONNode = .dictionary([
-            ("dial", .text(ProxyLoopback.waitingRoom.target(port: configuration.ports.pages).description)),
+            ("dial", .text(ProxyLoopback.waitingRoom.target(port: configuration.pagesPort).description)),
             ("max_requests", .number(Self.maximumHeldRequests)),
         ])
         let request: JSONNode = .dictionary([
@@ -114,6 +115,37 @@ struct CaddyReverseProxy {
                 ("handle_response", .list([timeout, proceed])),
             ]
         )
+    }
+
+    // MARK: Assets during a rollout
+
+    private static let assetPattern =
+        #"(?i)\.(m?js|css|map|json|webmanifest|wasm|woff2?|[ot]tf|eot|svg|png|jpe?g|gif|webp|avif|ico)$"#
+
+    /// A copy that asks the other version for a static file that one version lacks. A page and its fingerprinted script often
+    /// go to different replicas.
+    ///
+    /// - Parameter respond: The handlers that send any other 404 to the client.
+    func retryingAssets(otherwise respond: [JSONNode] = [.handler("copy_response")]) -> Self {
+        var other = self
+        other.options.policy = Endpoint.HTTP().policy
+        other.options.proxyFailTimeout = nil
+        let otherName = ProxyNames.name(name, otherThan: "{http.reverse_proxy.upstream.host}")
+        let retry = JSONNode.subroute(
+            [.route([other.reverseProxy(to: otherName, retryingFor: .zero)])],
+            errors: [.route(respond)]
+        )
+        let isAsset = JSONNode.dictionary([
+            ("method", .texts(["GET", "HEAD"])), ("path_regexp", .dictionary([("pattern", .text(Self.assetPattern))])),
+        ])
+        let anyRollout = JSONNode.dictionary([
+            ("root", .text("\(CaddyUser.statePath)/versions")), ("try_files", .texts(["/*"])),
+        ])
+        let duringRollout = JSONNode.subroute([.route([retry], match: .dictionary([("file", anyRollout)]))])
+        var proxy = self
+        let routes: [JSONNode] = [.route([duringRollout], match: isAsset), .route(respond)]
+        proxy.responseHandlers.insert(.onResponse(status: [404], routes), at: 0)
+        return proxy
     }
 
     // MARK: Retrying request bodies before Caddy 2.11.2
@@ -224,7 +256,7 @@ struct CaddyReverseProxy {
         ])
         return [
             ("dynamic_upstreams", .dictionary([("source", .text("multi")), ("sources", .list([lookup]))])),
-            upstream(at: ProxyLoopback.retry.target(port: configuration.ports.pages).description),
+            upstream(at: ProxyLoopback.retry.target(port: configuration.pagesPort).description),
         ]
     }
 

@@ -60,7 +60,7 @@ extension CertificateIsolation {
     func conflict(since earlier: Self) -> String? {
         conflicts.filter { earlier.conflicts[$0.key] == nil }.min(by: <).map { host, app in
             "the certificate of the app \(app) also lists \(host), so the proxy would use it for another app. "
-                + "Use a certificate without that name, or use it for both apps: sctl proxy add-cert '\(host)' CERT KEY"
+                + "Use a certificate without that name, or use it for both apps: \(Remedy("proxy", "add-cert", host, "CERT", "KEY"))"
         }
     }
 }

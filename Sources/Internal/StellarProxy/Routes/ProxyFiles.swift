@@ -8,6 +8,8 @@ struct ProxyFiles {
     let table: ProxyTable
     private let process: CaddyProcess
     private var backends: [String: [ProxyTarget]] = [:]
+    /// The contents of the files of versions, and the replicas that their route had when it was first left with one version.
+    private var versions: [String: (replicas: [[ProxyTarget]], remaining: [ProxyTarget]?)] = [:]
     private var secure: Set<String> = []
     /// False until the previous daemon's files have been read.
     private(set) var isCurrent = false
@@ -29,6 +31,7 @@ struct ProxyFiles {
             for name in try Disk.names(in: table.directory) where new[name] == nil {
                 backends[name] = table.backends(name) ?? []
             }
+            for name in (try? Disk.names(in: table.versionsDirectory)) ?? [] { try table.setVersions(nil, of: name) }
             for name in try Disk.names(in: table.secureDirectory) where !hosts.contains(name) {
                 try setTLS(name, false)
             }
@@ -53,6 +56,22 @@ struct ProxyFiles {
         for (name, targets) in new where backends[name] ?? targets != targets {
             try table.set(name, targets)
             backends[name] = targets
+        }
+    }
+
+    /// Writes the files of the routes that several versions serve. Call it after their replicas have been written.
+    ///
+    /// - Parameter keepsRecent: Whether a version that has just left a route keeps its file for `ProxyTable.assetGrace`.
+    mutating func write(versions new: [String: [[ProxyTarget]]], keepsRecent: Bool = true) throws {
+        for (name, replicas) in new where backends[name] != nil {
+            if versions[name]?.replicas != replicas { try table.setVersions(replicas, of: name) }
+            versions[name] = (replicas, nil)
+        }
+        for (name, file) in versions where new[name] == nil {
+            versions[name]?.remaining = backends[name]
+            if keepsRecent, file.remaining ?? backends[name] == backends[name], table.hasJustChanged(name) { continue }
+            try table.setVersions(nil, of: name)
+            versions[name] = nil
         }
     }
 

@@ -36,6 +36,16 @@ extension ProxyRoutes {
         return files
     }
 
+    /// The ``Route/versions`` of the routes that have several, under the same names as in ``files``.
+    package var versionFiles: [String: [[ProxyTarget]]] {
+        var files: [String: [[ProxyTarget]]] = [:]
+        for (place, route) in routes where !route.versions.isEmpty {
+            files[ProxyTable.file(ofRoute: place.key)] = route.versions
+            if place.path.isEmpty, !route.options.restrictsAccess { files[place.host] = route.versions }
+        }
+        return files
+    }
+
     private func addFiles(of place: Place, to files: inout [String: [ProxyTarget]]) {
         guard let route = routes[place] else { return }
         files[ProxyTable.file(ofRoute: place.key)] = route.targets

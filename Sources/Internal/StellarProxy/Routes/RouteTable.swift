@@ -31,7 +31,7 @@ struct RouteTable {
         let services = directory.takeChanges(for: .routes)
         routes.drained = directory.drained
         let changed = routes.update(services) { directory.serving($0) }
-        return (try? files.replace(changed)) != nil
+        return (try? files.replace(changed)) != nil && (try? files.write(versions: routes.versionFiles)) != nil
     }
 
     /// Writes the files that list the replicas. Files that Caddy's current configuration needs stay until it has loaded the next one.
@@ -49,6 +49,8 @@ struct RouteTable {
                 for route in hosts.flatMap(\.routes) { replicas[ProxyTable.file(ofRoute: route.place.key)] = [] }
             }
             try files.write(replicas, secure: new.secure, keepsOthers: !isLoaded)
+            // An old version must get no request once its password is gone from the route.
+            try files.write(versions: new.versionFiles, keepsRecent: new.hasSameSettings(as: routes))
             routes = new
             unwritten = nil
             return true

@@ -9,6 +9,12 @@ public struct RPCError: Error, Sendable, Hashable {
     public var metadata: RPCMetadata
     /// The underlying TLS error, if the call failed because TLS could not be established. It is not sent to the peer.
     public var tls: RPCTLSError?
+    /// How this client's own connection failed, if that is the cause. It is not sent to the peer.
+    package var connection: ConnectionFailure?
+
+    package enum ConnectionFailure: Sendable {
+        case notEstablished, timedOut, lost
+    }
 
     public init(_ code: RPCCode, _ message: String, metadata: RPCMetadata = [:], tls: RPCTLSError? = nil) {
         self.code = code
@@ -23,6 +29,11 @@ extension RPCError: CustomStringConvertible {
 }
 
 extension RPCError {
+    package init(connection: ConnectionFailure?, _ message: String) {
+        self.init(.unavailable, message)
+        self.connection = connection
+    }
+
     /// Ends the calls that outlast a server's shutdown. Clients recognize it by its text.
     static var shutdown: RPCError { RPCError(.unavailable, "the server is shutting down") }
 

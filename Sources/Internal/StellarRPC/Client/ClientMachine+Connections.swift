@@ -121,7 +121,9 @@ extension ClientMachine {
         if code != .noError, connections[id]?.failure == nil {
             connections[id]?.failure = RPCError(.unavailable, "the server closed the connection: \(reason)")
         }
-        guard connections[id]?.isReady == true else { return close(id, "\(peer) is going away: \(reason)") }
+        guard connections[id]?.isReady == true else {
+            return close(id, "\(peer) is going away: \(reason)", as: .notEstablished)
+        }
         retire(id, now: now)
         // The server has not processed these (RFC 9113 section 6.8).
         for stream in (connections[id]?.streams.keys.filter { $0 > last } ?? []).sorted() {
@@ -149,7 +151,7 @@ extension ClientMachine {
             connectivity.lost(
                 hasQueued: !queue.isEmpty,
                 wasUseful: wasUseful,
-                reason ?? RPCError(.unavailable, "\(peer) closes each connection before a call succeeds")
+                reason ?? RPCError(connection: .lost, "\(peer) closes each connection before a call succeeds")
             ),
             now: now
         )
@@ -168,20 +170,20 @@ extension ClientMachine {
     package mutating func tick(_ id: ConnectionID, now: NIODeadline) {
         guard let index = connections.index(forKey: id) else { return }
         guard connections.values[index].isReady else {
-            return close(id, "\(peer) did not respond within \(configuration.connectTimeout)")
+            return close(id, "\(peer) did not respond within \(configuration.connectTimeout)", as: .timedOut)
         }
         let hasCalls = !connections.values[index].streams.isEmpty
         for effect in connections.values[index].keepalive?.tick(hasCalls: hasCalls, now: now) ?? [] {
             switch effect {
             case .sendPing: effects.append(.ping(id))
-            case .giveUp: close(id, "\(peer) did not respond to a ping")
+            case .giveUp: close(id, "\(peer) did not respond to a ping", as: .timedOut)
             case .wake(let time): effects.append(.wakeConnection(id, at: time))
             }
         }
     }
 
-    private mutating func close(_ id: ConnectionID, _ reason: String) {
-        let error = RPCError(.unavailable, reason)
+    private mutating func close(_ id: ConnectionID, _ reason: String, as failure: RPCError.ConnectionFailure? = nil) {
+        let error = RPCError(connection: failure, reason)
         connections[id]?.failure = error
         effects.append(.close(id, error))
     }
@@ -214,9 +216,10 @@ extension ClientMachine {
 
     private func reason(_ cause: RPCError?, wasReady: Bool) -> RPCError {
         guard var error = cause else {
-            return RPCError(.unavailable, "the connection to \(peer) was lost")
+            return RPCError(connection: .lost, "the connection to \(peer) was lost")
         }
         error.message = "\(wasReady ? "lost the connection to" : "cannot connect to") \(peer): \(error.message)"
+        error.connection = wasReady ? .lost : .notEstablished
         return error
     }
 

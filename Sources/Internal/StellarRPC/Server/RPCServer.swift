@@ -195,9 +195,7 @@ public final class RPCServer: Sendable {
         }
         let pipeline = channel.pipeline.syncOperations
         do {
-            if let tls {
-                try pipeline.addHandler(tls.allowsPlaintext ? TLSProbe(tls) : try tls.makeHandler())
-            }
+            if let tls { try pipeline.addHandler(try tls.makeHandler()) }
             try pipeline.addHandler(HTTP2ChannelHandler(session: try connection.makeSession(), connection: connection))
         } catch {
             connection.closing(error)

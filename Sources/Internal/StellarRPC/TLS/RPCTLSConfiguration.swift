@@ -63,7 +63,7 @@ public enum RPCTLSConfiguration {
         /// The client certificate to present if the server requests one (mutual TLS).
         public var identity: Identity?
 
-        /// Accepts any certificate. The connection is then encrypted, but the server can be anyone: for debugging only.
+        /// Accepts any certificate. The connection is then encrypted, but the server can be anyone: never send it a secret.
         public var skipVerification: Bool
 
         /// The timeout for the TLS handshake, measured from when the connection opens.
@@ -109,10 +109,6 @@ public enum RPCTLSConfiguration {
         /// Whether client certificates are requested or required, and the CAs that verify them.
         public var clientCertificates: ClientCertificates
 
-        /// Whether plaintext clients may connect to the same port. They appear as a `tcp` ``Caller``, so use an
-        /// ``RPCAuthorizer`` to restrict them.
-        public var allowsPlaintext: Bool
-
         /// Refuses clients that speak only TLS 1.2 (RFC 5246).
         public var requiresTLS13 = false
 
@@ -128,12 +124,10 @@ public enum RPCTLSConfiguration {
         public init(
             identity: Identity,
             clientCertificates: ClientCertificates = .none,
-            allowsPlaintext: Bool = false,
             handshakeTimeout: Duration = defaultHandshakeTimeout
         ) {
             self.identity = identity
             self.clientCertificates = clientCertificates
-            self.allowsPlaintext = allowsPlaintext
             self.handshakeTimeout = handshakeTimeout
         }
     }

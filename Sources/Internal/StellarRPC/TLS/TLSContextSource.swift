@@ -41,14 +41,6 @@ package final class TLSContextSource: Sendable {
         state = Mutex(State(context: try TLSContext(role), stamps: stamps, checked: .now()))
     }
 
-    /// Whether the server serves clients without TLS, too.
-    var allowsPlaintext: Bool {
-        if case .server(let configuration) = role { configuration.allowsPlaintext } else { false }
-    }
-
-    /// The time in which a peer must finish the handshake.
-    var handshakeTimeout: Duration { role.handshakeTimeout }
-
     /// Creates the TLS handler for a connection. It must be the first handler in the pipeline.
     ///
     /// - Parameters:

@@ -63,7 +63,7 @@ package final class LiveAppCache: Sendable {
         feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.volumeClaims),
-            store.changes(in: Tables.amendments), store.changes(in: Tables.choices),
+            store.changes(in: Tables.overrides),
         ]
     }
 

@@ -1,67 +1,47 @@
 package import StellarCore
 package import StellarStore
 
-/// One entry in an app's history: a deployed spec, with the image digests that it used.
+/// One entry in an app's history: a release, and what is known about its deploy.
 ///
 /// Only ``failure``, ``wasLost`` and ``commit`` change after the entry is written.
 package struct Revision: StoredValue {
     /// The origin of a version's code, which determines the ``commit``.
     package enum Source {
         case project(GitCommit?)
-        /// The entry with this number.
-        case version(String)
-        /// A backup, or the state before a rollout. The history may no longer have it.
-        case earlierState
+        /// A rollback to this entry.
+        case version(Release.ID)
+        /// A backup. The history may no longer have its entry.
+        case backup
         case currentVersion
     }
 
-    /// Counts the app's entries from 1. Concurrent commands on different nodes can use the same number.
-    package var number: Int
-    /// The node that ran the command.
-    package var node: String
+    package var release: Release
     /// When the command ran, in seconds since 1970.
     package var time: Int64
     package var command: String
-    package var app: App
-    /// The digest of each image tag in ``app``.
-    package var images: [String: String]
-    /// The result of ``id(of:_:)`` for ``app`` and ``images``.
-    package var hash: String
-    /// The ``hash`` of the last fully deployed revision before this one, which is the default target of a rollback.
-    package var predecessor: String?
     /// The differences from the revision that this one replaced, one line for each service. Every role sees them.
     package var changes: [String]
     /// The ``changes`` with the names of variables, which the `view` role must not see; nil if no variable changed.
     package var detailedChanges: [String]?
-    /// Why the rollout of this revision was rolled back or abandoned; empty if the rollout did not fail.
+    /// Why the rollout of this revision was rolled back, stopped or abandoned; empty if the rollout did not fail.
     package var failure = ""
-    /// Whether more than secret values changed; nil if version 0.4.0 wrote the entry.
-    var changesCode: Bool?
-    /// The replica counts that the app file changed, by service; nil if it changed none.
-    var resized: [String: Int]?
-    /// True if the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
-    package var wasLost: Bool?
-    /// Not part of ``app``, so that a new commit alone changes nothing.
+    /// Whether more than secret values changed.
+    @OmittedIfEmpty var changesCode = false
+    /// The replica counts that the app file changed, by service.
+    @OmittedIfEmpty var resized: [String: Int] = [:]
+    /// Whether the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
+    @OmittedIfEmpty package var wasLost = false
+    /// Not part of the release, so that a new commit alone changes nothing.
     package var commit: GitCommit?
 
-    fileprivate var key: NestedKey<String> { NestedKey(app.name, "\(number)/\(node)") }
+    package var number: Int { release.id.number }
+    package var node: String { release.id.node }
 
-    /// Whether a rollback to this revision would change nothing. A rollback keeps the current values of secrets.
-    package func hasSameCode(as desired: DesiredApp) -> Bool {
-        desired.hasSameCode(as: app, images: images)
-    }
+    fileprivate var key: NestedKey<String> { NestedKey(release.app.name, release.id.description) }
 
     /// Whether the app file of `desired` agrees with the counts that this revision changed.
     fileprivate func hasReplicaCounts(of desired: DesiredApp) -> Bool {
-        (resized ?? [:]).allSatisfy { desired.replicasInFile(of: $0.key) == $0.value }
-    }
-
-    /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
-    /// the environment, so clients get the keyed hash from ``RevisionIDs`` instead.
-    package static func id(of app: App, _ images: [String: String]) -> String {
-        var app = app.pinned(to: images)
-        for index in app.services.indices { app.services[index].replicas = 1 }
-        return String(fingerprint(of: AppFile.node(of: app).text(indented: false)).prefix(8))
+        resized.allSatisfy { desired.replicasInFile(of: $0.key) == $0.value }
     }
 }
 
@@ -70,6 +50,8 @@ package struct Revision: StoredValue {
 package struct AppHistory {
     /// The number of entries kept for each app.
     package static let limit = 10
+    /// The number of failed entries that are kept in preference to older ones that worked.
+    private static let keptFailures = 2
 
     /// Newest first.
     package let revisions: [Revision]
@@ -81,20 +63,15 @@ package struct AppHistory {
             .sorted { ($0.number, $0.time, $0.node) > ($1.number, $1.time, $1.node) }
     }
 
+    package subscript(id: Release.ID?) -> Revision? { revisions.first { $0.release.id == id } }
+
     /// The entry of the app's desired state.
-    package func current(in desired: DesiredApp) -> Revision? {
-        let hash = desired.revisionHash
-        // A lost deploy has the same hash if it changed only replica counts.
-        let own = revisions.first { $0.hash == hash && $0.failure.isEmpty && $0.hasReplicaCounts(of: desired) }
-        // A secret that was changed on the other side of a network partition gives a state that no command has recorded.
-        return own ?? revision(withHash: hash)
-            ?? revisions.first { $0.failure.isEmpty && $0.hasSameCode(as: desired) }
-    }
+    package func current(in desired: DesiredApp) -> Revision? { self[desired.release.id] }
 
     /// The versions that a concurrent command has displaced, until the next deploy or rollback. Newest first.
     package func lost(in desired: DesiredApp) -> [Revision] {
         unknown(to: desired).filter { revision in
-            let hasOtherCode = revision.changesCode == true && !revision.hasSameCode(as: desired)
+            let hasOtherCode = revision.changesCode && !revision.release.hasSameCode(as: desired.release)
             return revision.failure.isEmpty && (hasOtherCode || !revision.hasReplicaCounts(of: desired))
         }
     }
@@ -110,7 +87,7 @@ package struct AppHistory {
             return AppHistory(of: name, in: store).revisions.first { revision in
                 guard let entry = store.entry(revision.key, in: Tables.history) else { return false }
                 return revision.failure.isEmpty && store.hasWrites(of: entry.origin, upTo: entry.stamp)
-                    && (revision.changesCode == true || revision.resized != nil)
+                    && (revision.changesCode || !revision.resized.isEmpty)
             }
         }
     }
@@ -122,14 +99,14 @@ package struct AppHistory {
         let removals = AppRemoval.lost(in: desired, store: store).suffix(1).map {
             "The removal of \(name) on \($0.origin)"
         }
-        return (versions + removals).map { "\($0) was lost to a concurrent command. See: sctl history \(name)" }
+        return (versions + removals).map { "\($0) was lost to a concurrent command. See: \(Remedy("history", name))" }
     }
 
     /// The entries that did not lead to `desired`.
     private func unknown(to desired: DesiredApp) -> [Revision] {
-        guard let lineage = desired.lineage else { return [] }
-        return revisions.filter { revision in
-            guard !lineage.contains(revision.key.child), let entry = store.entry(revision.key, in: Tables.history)
+        revisions.filter { revision in
+            guard !desired.lineage.contains(revision.key.child),
+                let entry = store.entry(revision.key, in: Tables.history)
             else { return false }
             // An entry can arrive before its revision.
             return store.hasWrites(of: entry.origin, upTo: entry.stamp)
@@ -150,7 +127,7 @@ package struct AppHistory {
         // The newest entries may not have reached this node yet.
         next.lineage = inherited.dropLast(Self.limit).filter { keys.contains($0) } + inherited.suffix(Self.limit)
         guard choosesVersion, let previous else { return [] }
-        next.lineage?.append(contentsOf: unknown(to: previous).map(\.key.child))
+        next.lineage.append(contentsOf: unknown(to: previous).map(\.key.child))
         let removals = AppRemoval.lost(in: previous, store: store).map { Tables.removals.delete($0.key) }
         return removals
             + lost(in: previous).map { revision in
@@ -160,21 +137,12 @@ package struct AppHistory {
             }
     }
 
-    /// The last revision that was fully deployed before the current one, and differs from it in more than secret values.
-    package func rollbackTarget(for desired: DesiredApp) -> Revision? {
-        rollbackTarget(for: desired, startingAt: current(in: desired)?.predecessor)
+    /// The release that `sctl rollback` returns to: the one before an unfinished deploy, or else the last one that worked.
+    package func rollbackTarget(for desired: DesiredApp) -> Release? {
+        desired.rollbackTarget ?? self[desired.release.parent]?.release
     }
 
-    private func rollbackTarget(for desired: DesiredApp, startingAt hash: String?) -> Revision? {
-        guard let first = hash.flatMap(revision(withHash:)) else { return nil }
-        let chain = sequence(first: first) { $0.predecessor.flatMap(revision(withHash:)) }.prefix(revisions.count)
-        // Entries in the middle of the chain may have expired.
-        return (Array(chain) + revisions.filter { $0.failure.isEmpty && $0.number < first.number }).first {
-            !$0.hasSameCode(as: desired)
-        }
-    }
-
-    /// Numbers `next`, and returns the writes that record it in the history.
+    /// Gives the release of `next` its id and parent, and returns the writes that record it in the history.
     ///
     /// - Parameter time: seconds since 1970.
     package func record(
@@ -185,51 +153,68 @@ package struct AppHistory {
         time: Int64
     ) -> [StoreChange] {
         next.latestRevision = max(previous?.latestRevision ?? 0, revisions.first?.number ?? 0)
-        let hash = next.revisionHash
-        let resized = previous.flatMap(next.resizedServices)
-        guard hash != previous?.revisionHash || resized != nil else { return completeCommit(of: next, from: source) }
-        // Only the first step of a restore is a new version. A rollback must not return to one of the others.
-        if let hold = previous?.restore, next.restore?.id ?? hold.id == hold.id { return [] }
-        next.latestRevision = min(next.latestRevision, .max - 1) + 1
-        var writes: [StoreChange] = []
-        var predecessor = previous.map { current(in: $0)?.hash ?? $0.revisionHash }
-        if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty {
-            // This command interrupts a rollout, so the previous revision was never fully deployed.
-            let reason = rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason
-            writes = mark(previous, failure: reason)
-            predecessor = rollout.former.first.map { Revision.id(of: $0.app, $0.images) }
+        let resized = previous.map(next.resizedServices) ?? [:]
+        if let previous {
+            let isSame =
+                next.release.hash == previous.release.hash && resized.isEmpty
+                && next.release.stop == previous.release.stop
+            // Only the first step of a restore is a new version. A rollback must not return to one of the others.
+            let isLaterStep = previous.restore.map { next.restore?.id ?? $0.id == $0.id } ?? false
+            if isSame || isLaterStep {
+                (next.release.id, next.release.parent) = (previous.release.id, previous.release.parent)
+                return completeCommit(of: next, from: source)
+            }
         }
-        // A cluster restore brings back the history before the app.
-        if previous == nil || predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
+        let commit = commit(of: next, from: source, replacing: previous)
+        next.release.parent = parent(of: next.release, from: source, replacing: previous)
+        next.latestRevision = min(next.latestRevision, .max - 1) + 1
+        next.release.id = Release.ID(number: next.latestRevision, node: node)
         let changes = previous.map { next.changeSummary(since: $0, namingVariables: false) }
         let hasSameVariables = next.app.services.allSatisfy {
             $0.process.env == previous?.app.service(named: $0.name)?.process.env
         }
         let detailedChanges = hasSameVariables ? changes : previous.map { next.changeSummary(since: $0) }
         let entry = Revision(
-            number: next.latestRevision,
-            node: node,
+            release: next.release,
             time: time,
             command: next.commandText,
-            app: next.app,
-            images: next.images,
-            hash: hash,
-            predecessor: predecessor,
             changes: changes ?? [],
             detailedChanges: detailedChanges == changes ? nil : detailedChanges,
-            changesCode: previous?.hasSameCode(as: next.app, images: next.images) != true,
+            failure: next.release.stop?.failure.reason ?? "",
+            changesCode: previous?.release.hasSameCode(as: next.release) != true,
             resized: resized,
-            commit: commit(of: next, from: source, replacing: previous)
+            commit: commit
         )
-        next.lineage?.append(entry.key.child)
-        // Keep the rollback target, however many deploys have failed since.
-        let kept = Set(
-            [predecessor.flatMap(revision(withHash:)), rollbackTarget(for: next, startingAt: predecessor)].compactMap {
-                $0?.key
-            }
+        next.lineage.append(entry.key.child)
+        // Keep what a failure and a rollback return to, however many deploys have failed since.
+        let targets = [next.release.parent, next.rollbackTarget?.id, next.rollbackTarget?.parent]
+        let others = revisions.filter { !targets.contains($0.release.id) }
+        // A series of failures must not displace the versions that worked.
+        let oldFailures = others.filter { !$0.failure.isEmpty }.dropFirst(Self.keptFailures)
+        let expired = (others.filter { !oldFailures.contains($0) } + oldFailures).dropFirst(
+            Self.limit - 1 - (revisions.count - others.count)
         )
-        let expired = revisions.filter { !kept.contains($0.key) }.dropFirst(Self.limit - 1 - kept.count)
-        return writes + [Tables.history.put(entry, at: entry.key)] + expired.map { Tables.history.delete($0.key) }
+        var writes = [Tables.history.put(entry, at: entry.key)] + expired.map { Tables.history.delete($0.key) }
+        if let previous, let rollout = previous.rollout, rollout.phase.failure == nil,
+            rollout.base?.id != previous.release.id, !expired.contains(where: { $0.release.id == previous.release.id })
+        {
+            writes += mark(previous.release, failure: "its rollout was not completed")
+        }
+        return writes
+    }
+
+    /// The release that a rollback from `next` returns to. It has worked, and has other code.
+    private func parent(of next: Release, from source: Revision.Source, replacing previous: DesiredApp?) -> Release.ID?
+    {
+        // A second rollback goes further back.
+        if case .version = source { return next.parent }
+        // A cluster restore brings back the history before the app.
+        guard let previous else { return self[next.parent]?.release.id }
+        guard previous.rollout?.isFirstStart != true else { return previous.release.parent }
+        let settled = previous.rollbackTarget ?? previous.release
+        // The parent of a stopped release is the same version again if this deploy undoes it.
+        guard let last = settled.stop == nil ? settled : self[settled.parent]?.release else { return settled.parent }
+        return last.hasSameCode(as: next) ? last.parent : last.id
     }
 
     private func commit(
@@ -238,12 +223,10 @@ package struct AppHistory {
         replacing previous: DesiredApp?
     ) -> GitCommit? {
         switch source {
-        case .project(let commit): return commit
-        case .currentVersion: return previous.flatMap(current)?.commit
-        case .earlierState: return current(in: next)?.commit
-        case .version(let number):
-            let entries = revisions.filter { String($0.number) == number }
-            return (entries.first { $0.hasSameCode(as: next) } ?? entries.first)?.commit
+        case .project(let commit): commit
+        case .currentVersion: previous.flatMap(current)?.commit
+        case .version(let id): self[id]?.commit
+        case .backup: revisions.first { $0.release.hasSameCode(as: next.release) }?.commit
         }
     }
 
@@ -256,10 +239,9 @@ package struct AppHistory {
         return [Tables.history.put(entry, at: entry.key)]
     }
 
-    /// The write that sets ``Revision/failure`` in the newest entry of `desired`, or no write if nothing would change.
-    package func mark(_ desired: DesiredApp, failure: String) -> [StoreChange] {
-        let hash = desired.revisionHash
-        guard var revision = revisions.first(where: { $0.hash == hash }), revision.failure != failure else { return [] }
+    /// The write that sets ``Revision/failure`` in the entry of a release, or no write if nothing would change.
+    package func mark(_ release: Release, failure: String) -> [StoreChange] {
+        guard var revision = self[release.id], revision.failure != failure else { return [] }
         revision.failure = failure
         return [Tables.history.put(revision, at: revision.key)]
     }
@@ -272,38 +254,30 @@ package struct AppHistory {
     /// The writes that bring back the deleted entries that led to `desired`.
     func restore(_ deleted: [Revision], leadingTo desired: DesiredApp) -> [StoreChange] {
         var latest = (revisions + deleted).map(\.number).reduce(desired.latestRevision, max)
-        var missing = Set(desired.lineage ?? [])
+        var missing = Set(desired.lineage)
         var restored: [Revision] = []
         for revision in deleted where missing.remove(revision.key.child) != nil {
             if var other = revisions.first(where: { $0.key == revision.key }) {
-                guard other.hash != revision.hash else { continue }
+                guard other.release.hash != revision.release.hash else { continue }
                 // The app was created again after its deletion, and counted from 1. That deploy is lost too.
                 latest = min(latest, .max - 1) + 1
-                other.number = latest
+                other.release.id.number = latest
                 restored.append(other)
             }
             restored.append(revision)
         }
         return restored.map { Tables.history.put($0, at: $0.key) }
     }
-
-    /// The newest entry with this hash, preferring those that did not fail.
-    private func revision(withHash hash: String) -> Revision? {
-        let matches = revisions.filter { $0.hash == hash }
-        return matches.first(where: \.failure.isEmpty) ?? matches.first
-    }
 }
 
 extension DesiredApp {
-    /// The ``Revision/hash`` of this state.
-    package var revisionHash: String { Revision.id(of: app, images) }
-
     /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, variable PORT`.
     package func changeSummary(since earlier: DesiredApp, namingVariables: Bool = true) -> [String] {
-        let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
+        let (app, before) = (release.app, earlier.release.app)
+        let names = Set((app.services + before.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }
-            guard var old = earlier.app.service(named: name) else { return "\(name): added" }
+            guard var old = before.service(named: name) else { return "\(name): added" }
             // A move from Docker puts the digest into the name, and the next deploy keeps it beside the name.
             let isSameImage = images[new.image].map { "\(new.image)@\($0)" } == old.image
             if isSameImage { old.image = new.image }
@@ -315,16 +289,13 @@ extension DesiredApp {
         }
     }
 
-    /// A service's replica count without the effects of `scale` and `stop`; nil if it has none, or it is unknown.
+    /// A service's replica count without the effects of `scale` and `stop`; nil if it has none.
     fileprivate func replicasInFile(of service: String) -> Int? {
-        guard app.service(named: service)?.isGlobal == false else { return nil }
-        if let declaredReplicas { return declaredReplicas[service] ?? 1 }
-        return scaled.contains(service) ? nil : wantedReplicas(of: service)
+        release.app.service(named: service).flatMap { $0.isGlobal ? nil : $0.replicas }
     }
 
     /// The ``Revision/resized`` of this state.
-    fileprivate func resizedServices(since earlier: DesiredApp) -> [String: Int]? {
-        guard declaredReplicas != earlier.declaredReplicas else { return nil }
+    fileprivate func resizedServices(since earlier: DesiredApp) -> [String: Int] {
         var counts: [String: Int] = [:]
         for name in app.services.map(\.name) {
             guard let old = earlier.replicasInFile(of: name), let new = replicasInFile(of: name), new != old else {
@@ -332,7 +303,7 @@ extension DesiredApp {
             }
             counts[name] = new
         }
-        return counts.nonEmpty
+        return counts
     }
 
     private static func fields(of new: Service, since old: Service, namingVariables: Bool) -> [String] {
@@ -370,12 +341,5 @@ extension DesiredApp {
     private static func short(_ image: String) -> String {
         ["docker.io/library/", "docker.io/"].first { image.hasPrefix($0) }.map { String(image.dropFirst($0.count)) }
             ?? image
-    }
-}
-
-extension DesiredApp {
-    /// Whether another version differs only in its replica counts and the values of its secrets.
-    package func hasSameCode(as other: App, images otherImages: [String: String]) -> Bool {
-        Revision.id(of: app.withoutSecretVersions, images) == Revision.id(of: other.withoutSecretVersions, otherImages)
     }
 }

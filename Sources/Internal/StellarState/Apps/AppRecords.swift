@@ -1,14 +1,13 @@
-package import StellarCore
+import StellarCore
 package import StellarStore
 
 /// The store entries that hold one app's desired state, and the rules that merge them into a ``DesiredApp``.
 ///
 /// | record | written by | when two versions meet |
 /// |---|---|---|
-/// | revision | user commands | the later command wins |
-/// | amendment | other commands than deploy and delete, if they may be outdated | see ``AmendmentKey`` and ``CommandScope`` |
-/// | choice | see ``AppChoice`` | the later write wins, for that service or secret only |
-/// | rollout status | the rollout controller | the higher ``RolloutStatusKey/Rank`` wins, then the later write |
+/// | revision | deploys, rollbacks, restores and deletions | the later command wins |
+/// | override | see ``OverrideRecord`` | the later write wins, for that service or secret only |
+/// | rollout status | the rollout's driver | see ``RolloutStatusKey`` |
 /// | confirmed state | commands that succeed | the later write wins; it replaces a rollback that did not know about it |
 /// | placement | the rescheduler | the later write wins, for that replica only |
 /// | volume claim | see ``VolumeClaim`` | see ``VolumeCatalog``; a replica runs where its volumes are |
@@ -16,7 +15,7 @@ package import StellarStore
 /// Entries arrive one by one and in any order. So a revision and a rollout status each contain a complete, valid placement,
 /// and a placement record only amends it.
 package struct AppRecords: Sendable, Hashable {
-    /// The most choices, placement records and volume claims to send in one call to another node, so that the request stays within
+    /// The most overrides, placement records and volume claims to send in one call to another node, so that the request stays within
     /// the size limits that `RequestCheck` enforces.
     private static let maximumSmallRecordsPerCall = 1000
     /// Larger than the default, because these values share their bytes with the store.
@@ -25,10 +24,8 @@ package struct AppRecords: Sendable, Hashable {
 
     /// The store entry with the app's current revision, or a tombstone if the app was deleted.
     package private(set) var revision: StoreEntry
-    /// The store entry of the command that is in effect: the revision, or one of its amendments.
-    private var command: StoreEntry
-    private var choices: [StoreEntry] = []
-    /// The rollout status record of that command with the highest rank and, within that rank, the latest write.
+    private var overrides: [StoreEntry] = []
+    /// The rollout status of that revision that takes precedence.
     package private(set) var status: StoreEntry?
     /// The app's state after the most recent command that was reported to a user as successful.
     private var confirmed: StoreEntry?
@@ -43,25 +40,18 @@ package struct AppRecords: Sendable, Hashable {
     package init?(revision: StoreEntry, others: some Collection<StoreEntry>) {
         guard Tables.apps.key(of: revision) != nil else { return nil }
         self.revision = revision
-        command = revision
         let rows = others.compactMap(Tables.volumeClaims.row).filter { $0.value.volume.app == revision.key.key }
         let current = Set(VolumeCatalog(rows.map(\.value)).claims)
         claims = rows.filter { current.contains($0.value) }.map(\.entry)
             .sorted { ($0.key, AppVersion.Write($0)) < ($1.key, AppVersion.Write($1)) }
         guard revision.value != nil else { return }
-        var statuses: [AppVersion.Write: (rank: RolloutStatusKey.Rank, entry: StoreEntry)] = [:]
-        var commands = [revision]
+        var statuses: [(key: RolloutStatusKey, entry: StoreEntry)] = []
         for entry in others where entry.value != nil {
             let write = AppVersion.Write(entry)
             if let key = Tables.rollouts.key(of: entry), key.app == app {
-                if let best = statuses[key.command], (best.rank, AppVersion.Write(best.entry)) >= (key.rank, write) {
-                    continue
-                }
-                statuses[key.command] = (key.rank, entry)
-            } else if let key = Tables.amendments.key(of: entry), key.app == app {
-                if key.revision == AppVersion.Write(revision) { commands.append(entry) }
-            } else if Tables.choices.key(of: entry)?.parent == app {
-                choices.append(entry)
+                if key.revision == AppVersion.Write(revision) { statuses.append((key, entry)) }
+            } else if Tables.overrides.key(of: entry)?.parent == app {
+                overrides.append(entry)
             } else if Tables.confirmed.key(of: entry) == app {
                 if confirmed.map({ AppVersion.Write($0) < write }) ?? true { confirmed = entry }
             } else if let replica = Tables.placements.key(of: entry), replica.app == app {
@@ -69,32 +59,24 @@ package struct AppRecords: Sendable, Hashable {
                 placements[replica] = entry
             }
         }
-        func precedence(of entry: StoreEntry) -> (StoreStamp, RolloutStatusKey.Rank, AppVersion.Write) {
-            let (key, write) = (Tables.amendments.key(of: entry), AppVersion.Write(entry))
-            return (key?.versionChange ?? .zero, key?.outcome ?? statuses[write]?.rank ?? .provisional, write)
-        }
-        command = commands.max { precedence(of: $0) < precedence(of: $1) } ?? revision
-        status = statuses[AppVersion.Write(command)]?.entry
-        choices.sort { AppVersion.Write($0) < AppVersion.Write($1) }
+        status = statuses.max { ($0.key, AppVersion.Write($0.entry)) < ($1.key, AppVersion.Write($1.entry)) }?.entry
+        overrides.sort { AppVersion.Write($0) < AppVersion.Write($1) }
     }
 
     package var app: String { revision.key.key }
 
-    /// The key of the amendment that is in effect, if any.
-    package var amendment: AmendmentKey? { Tables.amendments.key(of: command) }
+    /// The key of ``status``, or the one that the revision's first status would have.
+    package var statusKey: RolloutStatusKey {
+        status.flatMap(Tables.rollouts.key)
+            ?? RolloutStatusKey(app: app, revision: AppVersion.Write(revision), rank: .provisional)
+    }
 
-    var statusRank: RolloutStatusKey.Rank { status.flatMap(Tables.rollouts.key)?.rank ?? .provisional }
-
-    /// The spec that the command's rollout set out to replace; nil if it started no rollout.
-    package var replacedSpec: App? { command.value.flatMap { DesiredApp($0) }?.rollout?.former.first?.app }
-
-    /// Whether a newer confirmed state can replace a rollback. A command that has written its own cannot be corrected.
-    private var isCorrectable: Bool { status != nil || amendment?.decidesVersion == false }
+    /// Whether a newer confirmed state can replace a rollback.
+    private var isCorrectable: Bool { status != nil && statusKey.sequel == nil }
 
     /// A time that is later than all of these records, even if the clock is behind.
     package func nextStamp(at unixMilliseconds: Int64) -> StoreStamp {
-        let stamps = entries.map(\.stamp) + choices.compactMap { Tables.choices.row($0)?.value.stamp }
-        let latest = stamps.reduce(amendment?.versionChange ?? .zero, max)
+        let latest = entries.map(\.stamp).reduce(statusKey.command.stamp, max)
         let now = StoreStamp(milliseconds: UInt64(clamping: unixMilliseconds), epoch: latest.epoch)
         return max(now, StoreStamp(rawValue: latest.rawValue &+ 1))
     }
@@ -102,37 +84,41 @@ package struct AppRecords: Sendable, Hashable {
     /// The store entries to send to another node, with the revision first. Only the newest placement records and volume
     /// claims are included; older ones reach the node through normal store replication.
     package var entries: [StoreEntry] {
-        let newest = (claims + choices + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
-        let states: [StoreEntry?] = [revision, amendment == nil ? nil : command, status, confirmed]
+        let newest = (claims + overrides + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
+        let states: [StoreEntry?] = [revision, status, confirmed]
         return states.compactMap { $0 } + newest.prefix(Self.maximumSmallRecordsPerCall)
     }
 
     package var version: AppVersion {
-        var others = claims + choices + placements.values
+        var others = claims + overrides + placements.values
         if isCorrectable, let confirmed { others.append(confirmed) }
         return AppVersion(
-            command: AppVersion.Write(command),
+            command: statusKey.command,
             status: status.map { AppVersion.Write($0) },
-            placements: others.reduce(0) { $0 &+ $1.stamp.rawValue }
+            // Two nodes can write the same key with the same stamp. The factor is the 64-bit FNV prime.
+            placements: others.reduce(0) { sum, entry in
+                sum &+ entry.origin.utf8.reduce(entry.stamp.rawValue) { ($0 &* 0x100_0000_01b3) ^ UInt64($1) }
+            }
         )
     }
 
     /// Whether the rollout's outcome was reported to a user. No other rollout status can override a reported outcome.
-    package var isReported: Bool { statusRank == .reported }
+    package var isReported: Bool { statusKey.rank == .reported }
 
     /// Merges the records into the app's desired state.
     ///
     /// - Returns: nil if the app was deleted.
     /// - Throws: `DecodingError` if a record is malformed, or was written by a newer release.
     package func merged() throws -> DesiredApp? {
-        let latest = status ?? command
+        let latest = status ?? revision
         guard let value = latest.value else { return nil }
         var desired = try correctingRollback(Self.decoded.value(for: [latest]) { try DesiredApp(decoding: value) })
-        guard desired.app.name == app, desired.rollout?.former.isEmpty != true else {
+        guard desired.name == app, desired.rollout.map({ $0.isFirstStart || $0.base != nil }) ?? true else {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
-        desired.apply(try choices.compactMap(\.value).map { try AppChoice(decoding: $0) }, revision: revision.stamp)
-        let unplaced = Set(desired.unplacedReplicas)
+        let records = try overrides.compactMap(\.value).map { try OverrideRecord(decoding: $0) }
+        let placedAt = desired.apply(records, written: latest.stamp)
+        let unplaced = placements.isEmpty ? [] : Set(desired.unplacedReplicas)
         let placed = placements.isEmpty ? nil : desired.placed
         for (id, entry) in placements {
             let write = AppVersion.Write(entry)
@@ -141,12 +127,14 @@ package struct AppRecords: Sendable, Hashable {
             let placement = try ReplicaPlacement(decoding: value)
             guard let service = placed?.service(of: id),
                 service.isGlobal || desired.assignment[id] != nil || unplaced.contains(id),
-                placement.applies(to: service)
+                placement.applies(to: service),
+                write.stamp > placedAt[id.service] ?? .zero || placement.node == desired.assignment[id]
             else { continue }
             desired.assignment[id] = placement.node
-            desired.moves[id] = placement.move
+            // A move outlasts a later scale, but not a stop.
+            let stopped = desired.overrides[Override.Aspect.running.subject(id.service)]?.stamp ?? .zero
+            desired.moves[id] = write.stamp > min(stopped, placedAt[id.service] ?? .zero) ? placement.move : nil
         }
-        desired.underplaced = Set(desired.unplacedReplicas.map(\.service)).nonEmpty
         desired.volumes.add(claims.compactMap { Tables.volumeClaims.row($0)?.value })
         desired.followVolumes()
         desired.moves = desired.moves.filter { desired.assignment[$0.key] != nil }
@@ -156,92 +144,98 @@ package struct AppRecords: Sendable, Hashable {
 
     /// Replaces the result of an automatic rollback with the app's confirmed state, if the confirmed state is newer.
     ///
-    /// A rollback returns to the revision that was current when the failed command ran. If another command has succeeded
+    /// A rollback returns to the release that was current when the failed command ran. If another command has succeeded
     /// since, for example on the other side of a network partition, the rollback must not undo that command.
-    /// A paused rollback is left alone, because it is waiting for the user to decide.
     private func correctingRollback(_ desired: DesiredApp) throws -> DesiredApp {
-        guard isCorrectable, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
-            desired.rollout?.state != .paused, let confirmed, let value = confirmed.value,
+        guard isCorrectable, let failure = desired.failure, failure.ending == .rolledBack, let confirmed,
+            let value = confirmed.value,
             desired.confirmed.map({ $0 < AppVersion.Write(confirmed) }) ?? true
         else { return desired }
         var corrected = try DesiredApp(decoding: value)
         corrected.volumes.add(desired.volumes.claims)
         corrected.command = desired.command
         corrected.requester = desired.requester
-        corrected.rollbackReason = desired.rollbackReason
-        corrected.failedReplica = desired.failedReplica
-        corrected.isRollbackRequested = false
+        corrected.lastFailure = failure
         corrected.confirmed = AppVersion.Write(confirmed)
         return corrected
     }
 }
 
-/// The store key of a rollout status: `APP/RANK/STAMP/ORIGIN`. `STAMP` and `ORIGIN` identify the command that started the
-/// rollout, so the status no longer applies once the app has a later command.
-package struct RolloutStatusKey: TableKey {
-    /// The priority of a rollout status in a merge; the higher rank wins. The rank is part of the store key, so that the
-    /// store's last-writer-wins rule applies only between statuses of the same rank.
+/// The store key of a rollout status: `APP/RANK/STAMP/ORIGIN`, and `/RANK/STAMP/ORIGIN` for a ``sequel``. A status no longer
+/// applies once the app has a later revision. Of the statuses of one revision, the greatest key wins, and then the later write.
+package struct RolloutStatusKey: TableKey, Comparable {
+    /// The priority of a rollout status in a merge. It is part of the store key, so that the store's last-writer-wins rule
+    /// applies only between statuses of the same rank.
     package enum Rank: Int, Sendable, Comparable {
-        /// The rollout is running, paused or rolled back, and no user has been told an outcome.
+        /// The rollout is running or has failed, and no user has been told an outcome.
         case provisional
         case succeeded
-        /// The rollout succeeded, paused or was rolled back, and a user was told that outcome.
+        /// The rollout has ended, and a user was told how.
         case reported
 
         package static func < (left: Rank, right: Rank) -> Bool { left.rawValue < right.rawValue }
     }
 
+    /// A command that changes a secret or the app's group. It names no version, so it continues the revision instead of
+    /// writing one, and cannot displace a deploy that it has missed.
+    package struct Sequel: Sendable, Hashable {
+        /// The rank of the revision's own status that the command built on.
+        var base: Rank
+        var command: AppVersion.Write
+    }
+
     package var app: String
-    package var command: AppVersion.Write
+    package var revision: AppVersion.Write
+    package var sequel: Sequel?
     package var rank: Rank
 
-    package init(app: String, command: AppVersion.Write, rank: Rank) {
+    package init(app: String, revision: AppVersion.Write, rank: Rank) {
         self.app = app
-        self.command = command
+        self.revision = revision
         self.rank = rank
     }
 
     package init?(keyText: String) {
-        // Split into at most four parts, because the last part is a node name, which may itself contain a slash.
-        let parts = keyText.utf8.split(separator: UInt8(ascii: "/"), maxSplits: 3, omittingEmptySubsequences: false)
+        let parts = keyText.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
-        guard parts.count == 4, let rank = Int(parts[1]).flatMap(Rank.init), let stamp = UInt64(parts[2]) else {
-            return nil
+        func part(at index: Int) -> (rank: Rank, write: AppVersion.Write)? {
+            guard let rank = Int(parts[index]).flatMap(Rank.init), let stamp = UInt64(parts[index + 1]) else {
+                return nil
+            }
+            let origin = parts[index + 2].replacing("%2F", with: "/").replacing("%25", with: "%")
+            return (rank, AppVersion.Write(stamp: StoreStamp(rawValue: stamp), origin: origin))
         }
-        self.init(
-            app: parts[0],
-            command: AppVersion.Write(stamp: StoreStamp(rawValue: stamp), origin: parts[3]),
-            rank: rank
+        guard [4, 7].contains(parts.count), let first = part(at: 1) else { return nil }
+        self.init(app: parts[0], revision: first.write, rank: first.rank)
+        guard parts.count == 7 else { return }
+        guard let second = part(at: 4) else { return nil }
+        sequel = Sequel(base: first.rank, command: second.write)
+        rank = second.rank
+    }
+
+    package var keyText: String {
+        func text(_ rank: Rank, _ write: AppVersion.Write) -> String {
+            // A node's name may contain a slash.
+            let origin = write.origin.replacing("%", with: "%25").replacing("/", with: "%2F")
+            return "/\(rank.rawValue)/\(write.stamp.rawValue)/\(origin)"
+        }
+        return app + text(sequel?.base ?? rank, revision) + (sequel.map { text(rank, $0.command) } ?? "")
+    }
+
+    /// The command whose rollout this is.
+    package var command: AppVersion.Write { sequel?.command ?? revision }
+
+    /// The key of the first status of a ``Sequel``.
+    package func continued(by command: AppVersion.Write) -> RolloutStatusKey {
+        var key = RolloutStatusKey(app: app, revision: revision, rank: .provisional)
+        key.sequel = Sequel(base: sequel?.base ?? rank, command: command)
+        return key
+    }
+
+    package static func < (left: Self, right: Self) -> Bool {
+        (left.sequel?.base ?? left.rank, left.command, left.rank) < (
+            right.sequel?.base ?? right.rank, right.command, right.rank
         )
-    }
-
-    package var keyText: String { "\(app)/\(rank.rawValue)/\(command.stamp.rawValue)/\(command.origin)" }
-}
-
-/// A placement record, which overrides the node of one replica. The rescheduler and `sctl apps rebalance` write these.
-package struct ReplicaPlacement: StoredValue {
-    /// The replica's node. nil removes the replica, which happens only for global services.
-    var node: String?
-    var move: Move?
-    /// A hash of the service's settings when the node was chosen.
-    var service: String
-    /// The app's latest command when the node was chosen.
-    package var command: AppVersion.Write
-
-    /// Describes the placement of a replica in `desired`.
-    package init(of id: ContainerID, in desired: DesiredApp, command: AppVersion.Write) {
-        node = desired.assignment[id]
-        move = desired.moves[id]
-        service = desired.placed.service(of: id).map(Self.hash) ?? ""
-        self.command = command
-    }
-
-    /// Whether the service's settings are unchanged since this placement was chosen. If not, the placement is ignored and
-    /// the rescheduler decides again.
-    fileprivate func applies(to current: Service) -> Bool { service == Self.hash(of: current) }
-
-    static func hash(of service: Service) -> String {
-        Revision.id(of: App(name: "", services: [service]), [:])
     }
 }
 
@@ -249,8 +243,8 @@ extension StoreBackend {
     /// The records of an app; nil if the store has neither a revision nor a tombstone for it.
     package func records(of app: String) -> AppRecords? {
         guard let revision = entry(app, in: Tables.apps) else { return nil }
-        var others = entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.amendments, prefix: app + "/")
-        others += entries(in: Tables.choices, under: app) + entries(in: Tables.placements, prefix: app + ".")
+        var others = entries(in: Tables.rollouts, prefix: app + "/")
+        others += entries(in: Tables.overrides, under: app) + entries(in: Tables.placements, prefix: app + ".")
         others +=
             entries(in: Tables.volumeClaims, prefix: app + ".") + [entry(app, in: Tables.confirmed)].compactMap { $0 }
         return AppRecords.collected.value(for: [revision] + others) { AppRecords(revision: revision, others: others) }

@@ -116,15 +116,16 @@ package struct AppSecrets {
             throw StellarError(.invalidArgument, "secret \(app).\(name) is \(size)")
         }
         guard versions[name] != nil || versions.count < Secret.maximumCount else {
-            let advice = "remove one with: sctl secrets rm \(app).NAME"
+            let advice = "remove one with: \(Remedy("secrets", "rm", "\(app).NAME"))"
             throw StellarError(.resourceExhausted, "an app can have at most \(Secret.maximumCount) secrets; \(advice)")
         }
         let stored = store.rows(in: Tables.secretValues, under: app)
-        let specs = (desired?.specs ?? []) + AppHistory(of: app, in: store).revisions.map(\.app)
+        let specs = store.liveReleases(of: app)?.flatMap(\.specs)
         let undoable = store.rows(in: Tables.restorePoints, under: app).map(\.value.secrets)
-        let needed = Set(([versions] + undoable + specs.map(\.secretVersions)).joined().map { "\($0.key)/\($0.value)" })
+        let pinned = (specs ?? []).flatMap(\.services).map(\.secretVersions)
+        let needed = Set(([versions] + undoable + pinned).joined().map { "\($0.key)/\($0.value)" })
         let expired = stored.filter {
-            !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
+            specs != nil && !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
         }
         guard stored.count - expired.count < Self.maximumVersions else {
             throw StellarError(.resourceExhausted, "the secrets of \(app) have changed too often; try again in an hour")
@@ -183,10 +184,8 @@ extension AppSecrets {
     package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(StellarError) -> App
     {
         var random = input.random
-        func isBlank(_ bytes: [UInt8]) -> Bool { String(decoding: bytes, as: UTF8.self).allSatisfy(\.isWhitespace) }
         for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
-            // CI systems pass a secret that they cannot find as an empty variable, or as an empty line.
-            if isBlank(bytes), let old = value(of: name, version: versions[name]), !isBlank(old.bytes) {
+            if Secret.isBlank(bytes), let old = value(of: name, version: versions[name]), !Secret.isBlank(old.bytes) {
                 let advice = "check its variable or file. If you no longer need it, remove it from the app"
                 throw StellarError(.failedPrecondition, "secret \(app).\(name) would become empty; \(advice)")
             }
@@ -206,20 +205,13 @@ extension AppSecrets {
         }
         let missing = Set(spec.services.flatMap(\.secretNames)).subtracting(versions.keys).sorted()
         guard missing.isEmpty else {
-            let problems = missing.map { "secret \($0) is not set; set it with: sctl secrets set \(app).\($0)" }
+            let problems = missing.map {
+                "secret \($0) is not set; set it with: \(Remedy("secrets", "set", "\(app).\($0)"))"
+            }
             throw StellarError(.failedPrecondition, problems.joined(separator: "; "))
         }
         var pinned = spec.withoutSecretVersions
         pinned.pinSecrets(to: versions)
         return pinned
-    }
-}
-
-extension App {
-    /// The app as its file describes it, before a deploy pins its secrets.
-    package var withoutSecretVersions: App {
-        var app = self
-        for index in services.indices { app.services[index].secretVersions = [:] }
-        return app
     }
 }

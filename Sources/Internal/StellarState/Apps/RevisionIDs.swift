@@ -8,7 +8,7 @@ import StellarSystem
 /// that hash to test guesses of a password. Clients therefore get an HMAC of the hash, under a key that only nodes and
 /// admins can read.
 package struct RevisionIDs {
-    /// The HMAC key. It is nil in a cluster without access control, where clients see the plain hash.
+    /// The HMAC key. Until a new cluster has created it, it is nil and clients see the plain hash.
     package let key: GossipKey?
 
     package init(_ store: any StoreBackend) {
@@ -20,12 +20,12 @@ package struct RevisionIDs {
         try await store.write([Tables.revisionKey.put(GossipKey(using: &random).bytes, at: .only)])
     }
 
-    /// Converts an internal hash from ``Revision/id(of:_:)`` to the id that clients see: eight hexadecimal digits.
+    /// Converts an internal hash from ``Release/hash(of:_:)`` to the id that clients see: eight hexadecimal digits.
     package func id(for hash: String) -> String {
         guard let code = key?.derived(for: hash).bytes else { return hash }
         return code.prefix(4).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
     /// The id of an app's current revision.
-    package func id(of desired: DesiredApp) -> String { id(for: Revision.id(of: desired.app, desired.images)) }
+    package func id(of desired: DesiredApp) -> String { id(for: desired.release.hash) }
 }

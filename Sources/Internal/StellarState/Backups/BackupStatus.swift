@@ -21,8 +21,6 @@ package struct BackupOutcome: Sendable, Hashable, Codable {
     package var errors: [String]
     /// For `start`, the attempts since the last success. For `maintenance`, the parts that have been read back.
     package var count: Int
-    /// The ``FeatureLevel`` of the node that did the work; nil for version 0.4.0.
-    package var featureLevel: UInt32? = FeatureLevel.current
 
     package init(time: Int64, errors: [String] = [], count: Int = 0) {
         self.time = time
@@ -67,13 +65,6 @@ package struct BackupStatus: Sendable {
             return now >= min(start + Self.hour / 4 * (1 << (attempts - 1)), preferences.next(after: start))
         }
         return now >= success.map(preferences.next(after:)) ?? (time(of: .setup, now: now) ?? 0) + 600
-    }
-
-    /// Whether a node of version 0.4.0 has made a backup since `time`, which no newer node has repeated. That version leaves out
-    /// all volumes of a service with a dump.
-    package func needsRepeat(since time: Int64) -> Bool {
-        guard !predatesRotation, let start = outcomes[.start], start.featureLevel == nil else { return false }
-        return start.time >= time && start.time == lastSuccess
     }
 
     /// Maintenance follows the day's first scheduled backup even if that failed, because it may free the space that was missing.

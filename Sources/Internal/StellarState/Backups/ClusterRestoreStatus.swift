@@ -1,3 +1,5 @@
+import StellarCore
+
 /// How far `sctl cluster init --restore` has come, so that running it again continues from there.
 package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     /// The id of the backup.
@@ -8,16 +10,17 @@ package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     package var restored: Set<String> = []
     /// Whether all data is back. An app may still need a deploy to run.
     package var isFinished = false
-    /// The sequence number of the first backup that did not exist when the restore began; nil in version 0.4.0.
-    package var sequence: Int64?
-    /// The id or time that selected the backup; empty for the latest, and nil in version 0.4.0.
-    package var selection: String?
+    /// The sequence number of the first backup that did not exist when the restore began.
+    package var sequence: Int64
+    /// The id or time that selected the backup; empty for the latest.
+    package var selection = ""
     /// Advice for each app whose data is not fully restored. It still applies after the app has been deployed.
-    package var advice: [String: String]?
+    package var advice: [String: String] = [:]
 
-    package init(backup: String, cluster: String?) {
+    package init(backup: String, cluster: String?, sequence: Int64) {
         self.backup = backup
         self.cluster = cluster
+        self.sequence = sequence
     }
 }
 
@@ -32,7 +35,7 @@ extension StoreBackend {
         else { return [] }
         return [
             "the restore of this cluster has not finished, so it makes no backups; if the restore has stopped, run "
-                + "the same sctl cluster init command again"
+                + "the same \(Remedy("cluster", "init")) command again"
         ]
     }
 }

@@ -43,7 +43,7 @@ package struct RestorePoint: StoredValue {
     package var includesSettings = false
     /// The volumes that the attempts replace.
     package var volumes: [Volume] = []
-    /// The ``DesiredApp/revisionHash`` that the last attempt gave the app.
+    /// The ``Release/hash`` that the last attempt gave the app.
     package var result: String?
     /// Why there can be no undo; nil if there can.
     package var obstacle: String?
@@ -60,7 +60,7 @@ package struct RestorePoint: StoredValue {
 
     /// Whether the last attempt failed, and the app has not been deployed since.
     package func isUnfinished(for current: DesiredApp?) -> Bool {
-        stage != .finished && (current == nil || current?.restore != nil || current?.revisionHash == result)
+        stage != .finished && (current == nil || current?.restore != nil || current?.release.hash == result)
     }
 
     /// A point does not expire while the app lacks its data, because the trash may then have the only good copy.

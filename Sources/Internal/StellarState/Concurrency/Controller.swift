@@ -6,7 +6,7 @@ import Synchronization
 /// The loop that drives background work: wait for a change or a timer, reconcile, and retry after errors.
 ///
 ///     let controller = Controller(failure: "cannot update routes", clock: clock, logger: logger)
-///     await controller.run(on: [store.changes(in: Tables.routes)]) { try await applyRoutes() }
+///     await controller.run(on: [store.changes(in: Tables.subnets)]) { try await applyRoutes() }
 ///
 /// Runs never overlap, and changes that arrive during a run cause exactly one more. The reconcile function must therefore read
 /// the current state instead of relying on individual events.

@@ -32,17 +32,12 @@ package final class JobQueue: Sendable {
     /// Runs `body` as a job and returns its result. The job continues even if the caller is cancelled.
     package func perform<Result: Sendable>(_ body: @escaping @Sendable () async throws -> Result) async throws -> Result
     {
-        // A job runs in the queue's task and does not inherit task-local values. Capture the calling client's identity
-        // (`Requester.current`) here, so that the job runs with that client's permissions.
-        let requester = Requester.current
-        return try await withCheckedThrowingContinuation { continuation in
+        try await withCheckedThrowingContinuation { continuation in
             add(
                 Job(
                     run: {
                         do {
-                            continuation.resume(
-                                returning: try await Requester.$current.withValue(requester, operation: body)
-                            )
+                            continuation.resume(returning: try await body())
                         } catch {
                             continuation.resume(throwing: Task.isCancelled ? Self.stopping : error)
                         }

@@ -37,10 +37,11 @@ extension StoreBackend {
 
     /// The pushed image that a name refers to: the app's own, or else the one for all apps. nil if there is none, or if the
     /// name has a digest.
-    package func pushedImage(named name: ImageReference, for app: String?) -> (tag: ImageReference, digest: String)? {
+    package func pushedImage(named name: ImageReference, for app: String?) -> (tag: ImageReference, image: PushedImage)?
+    {
         guard name.digest == nil else { return nil }
         for tag in name.isPushed ? [name] : [app, nil].compactMap(name.pushed(for:)) {
-            if let image = record(of: tag) { return (tag, image.digest) }
+            if let image = record(of: tag) { return (tag, image) }
         }
         return nil
     }
@@ -48,21 +49,22 @@ extension StoreBackend {
     /// Replaces each image name that refers to a pushed image with that image's name. A service with the pull policy `always`
     /// keeps referring to its registry.
     ///
-    /// - Throws: `failedPrecondition` if the app's own image hides a different one that was pushed later for all apps.
-    package func preferringPushedImages(in app: App) throws(StellarError) -> App {
+    /// - Parameter deployed: The services that the deploy names; empty for all.
+    /// - Throws: `failedPrecondition` if, for one of these, the app's own image hides a different one that was pushed later for all apps.
+    package func preferringPushedImages(in app: App, deploying deployed: [String] = []) throws(StellarError) -> App {
         var app = app
         for (index, service) in app.services.enumerated() where service.pullPolicy != .always {
             guard let name = ImageReference(service.image), let pushed = pushedImage(named: name, for: app.name)
             else { continue }
-            if !name.isPushed, let shared = name.pushed(for: nil).flatMap({ record(of: $0) }),
-                let own = record(of: pushed.tag),
-                shared.digest != own.digest, shared.time > own.time
+            if deployed.isEmpty || deployed.contains(service.name), !name.isPushed,
+                let shared = name.pushed(for: nil).flatMap({ record(of: $0) }),
+                shared.digest != pushed.image.digest, shared.time > pushed.image.time
             {
                 throw StellarError(
                     .failedPrecondition,
                     "\(service.image) is ambiguous: \(app.name) has its own image of that name, and a different one was "
                         + "pushed later for all apps. Use a new tag, or push the image that you want: "
-                        + "sctl images push --app \(app.name) \(service.image)"
+                        + "\(Remedy("images", "push", "--app", app.name, service.image))"
                 )
             }
             app.services[index].image = pushed.tag.description

@@ -22,9 +22,11 @@ package protocol AppNode: Sendable {
     /// failed.
     ///
     /// - Parameter occasion: `requested` also starts replicas that have exited or are waiting for their restart delay.
+    /// - Parameter requester: decides how much a full node may do to make room for a delete.
     func apply(
         _ records: AppRecords,
         _ occasion: Occasion,
+        by requester: Requester,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppOutcome
     /// Restarts the processes of these replicas.
@@ -37,7 +39,11 @@ package protocol AppNode: Sendable {
     ///
     /// - Returns: the app's volume claims and the statuses that changed, for the caller's store.
     /// - Throws: the node's own error if it refuses or fails.
-    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry]
+    func perform(
+        _ request: VolumeRequest,
+        by requester: Requester,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry]
 }
 
 /// Finds the other nodes and their agents.
@@ -61,21 +67,6 @@ package protocol LocalAppNode: AppNode {
     /// Runs `body` with the agent's background reconciliation of `app` suspended. The command in `body` then triggers every
     /// replica change itself, and can report all progress and failures to the user.
     func holding<Result: Sendable>(_ app: String, _ body: @Sendable () async throws -> Result) async rethrows -> Result
-    /// Replaces the container of a replica with a new one.
-    func replaceContainer(_ id: ContainerID) async throws
-}
-
-/// Why a replica is being reconciled.
-package enum Occasion: Int, Sendable, Hashable, Comparable {
-    /// The desired state changed, or a periodic check ran. Replicas that have exited or are backing off stay as they are.
-    case noticed
-    /// The replica's restart delay has expired.
-    case due
-    /// A user ran a command such as a deploy. Replicas that have exited or are waiting for their restart delay start
-    /// immediately.
-    case requested
-
-    package static func < (left: Occasion, right: Occasion) -> Bool { left.rawValue < right.rawValue }
 }
 
 /// The digest that an image name resolves to.
@@ -104,8 +95,6 @@ package struct AppOutcome: Sendable, Hashable {
     package var unreachable: Set<ContainerID> = []
     /// The paths that each pulled image declares as volumes.
     package var imageVolumes: [String: [String]] = [:]
-    /// Whether the node can mount content images. Version 0.4.0 fails only after it has stopped the old container.
-    package var mountsContent = true
     /// The nodes' platforms on which each pulled image can run.
     package var imagePlatforms: [String: [String]] = [:]
 

@@ -27,7 +27,6 @@ package struct NodeAnnouncement: Sendable, Hashable {
     /// Whether the node cannot run containers and its disk is too full to record that in the store, so gossip must announce
     /// it.
     package var isUnfit = false
-    /// Version 0.4.0 does not announce it.
     package var statusFault: StatusFault?
     /// Whether the data directory's disk is full or read-only right now. Unlike ``isUnfit``, this moves no running replicas.
     package var isDiskFull = false

@@ -93,9 +93,7 @@ extension StoreBackend {
     /// If gossip has not delivered them within `limit`, they are sent directly to the nodes that respond. The others get them later.
     package func writeAndReplicate(_ changes: [StoreChange], within limit: Duration = .seconds(3)) async throws {
         guard !changes.isEmpty, let stamp = try await write(changes).map(\.stamp).max() else { return }
-        let behind = await waitConverged(stamp, within: limit).filter {
-            if case .behind = $0.state { true } else { false }
-        }
+        let behind = await waitConverged(stamp, within: limit).filter { $0.state == .behind }
         if !behind.isEmpty { await sync(with: behind.map(\.node)) }
     }
 

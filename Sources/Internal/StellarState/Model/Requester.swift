@@ -1,14 +1,13 @@
 package import StellarAPI
 package import StellarCore
 
-/// The identity and role of the client on whose behalf a task runs, with permission checks for apps, containers and volumes.
+/// The identity and role of the client on whose behalf an operation runs, with permission checks for apps, containers and volumes.
 ///
 /// Run each check on the node that performs the action, against the same value that the action uses. A value from an earlier
 /// lookup may have changed in between.
 package struct Requester: Sendable {
-    /// The client on whose behalf the current task runs. Outside of an API call it is the daemon itself, which has all
-    /// permissions.
-    @TaskLocal package static var current = Requester()
+    /// The daemon itself, which has all permissions. Work that a client asks for must use that client instead.
+    package static let daemon = Requester(role: .node)
 
     /// The gRPC header that carries the original client's name and role when one node forwards a call to another node.
     package static let header = "stellar-requester"
@@ -17,24 +16,20 @@ package struct Requester: Sendable {
 
     /// The client's user name; empty for the local root user and for the daemon itself.
     package var name = ""
-    package var role = AccessRole.node
+    package var role: AccessRole
     /// Name patterns of the apps that this client may access. Empty means all apps.
     package var apps: [String] = []
-    /// Not part of the ``header``, because the node that a client calls runs its deploys itself.
-    package var shared = SharedGrant()
     package var policy = PrivilegePolicy()
 
     package init(
         name: String = "",
-        role: AccessRole = AccessRole.node,
+        role: AccessRole,
         apps: [String] = [],
-        shared: SharedGrant = SharedGrant(),
         policy: PrivilegePolicy = PrivilegePolicy()
     ) {
         self.name = name
         self.role = role
         self.apps = apps
-        self.shared = shared
         self.policy = policy
     }
 
@@ -98,7 +93,7 @@ extension AccessIdentity {
         let advice =
             target.map {
                 ", and cannot use \(quoted($0)). A compose project is named after its directory, unless you add -p APP or set \"name:\" in its file"
-            } ?? "; this command must name one of these apps, as in: sctl events --app APP"
+            } ?? "; this command must name one of these apps, as in: \(Remedy("events", "--app", "APP"))"
         return StellarError(
             .permissionDenied,
             "the login \(name) is limited to the apps \(apps.joined(separator: ", "))\(advice)"

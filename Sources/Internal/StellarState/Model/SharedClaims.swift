@@ -25,7 +25,7 @@ extension Requester {
     /// Puts the services that name no network on a network of their app, if this client may not join the cluster's default one.
     package func confining(_ app: App, replacing current: DesiredApp?) -> App {
         let name = ServiceNetwork.clusterDefault.name
-        guard !apps.isEmpty, !shared.covers(network: name), current?.specs.contains(where: { $0.isOn(name) }) != true
+        guard !apps.isEmpty, current?.specs.contains(where: { $0.isOn(name) }) != true
         else { return app }
         var app = app
         for (index, service) in app.services.enumerated()
@@ -36,7 +36,7 @@ extension Requester {
     }
 }
 
-/// Compares the resources that an app wants with a login's grant. Each refusal continues the sentence "the login cannot".
+/// Finds changes that could affect the apps of other logins. Each refusal continues the sentence "the login cannot".
 private struct SharedClaims {
     var requester: Requester
     var app: App
@@ -46,29 +46,22 @@ private struct SharedClaims {
     var foreign: [App]
     var owners: NetworkOwners
 
-    private static let deployOnce = "deploy this change once with a login that is not limited"
+    private static let deployOnce =
+        "An admin must deploy this change once; after that, this login can deploy the app again"
 
     var refusal: String? {
         let networks = app.services.flatMap(\.joinedNetworks)
         return hostRefusal ?? portRefusal ?? mountRefusal ?? networks.lazy.compactMap(refusal(toJoin:)).first
     }
 
-    private func advice(_ option: String, _ value: String) -> String {
-        "Create a login with --\(option) '\(value)' (sctl cluster access grant), or \(Self.deployOnce)"
-    }
-
     /// Whether another app has the same name is checked later, for every role.
     private var hostRefusal: String? {
         let kept = Set(current.flatMap(\.domains))
         for host in app.domains where !kept.contains(host) {
-            let needsGrant = host.contains("*") || IPv4Address(host) != nil
-            if requester.shared.hosts.isEmpty ? needsGrant : !requester.shared.covers(host: host) {
-                return "use the host name \(host). \(advice("hosts", host))"
-            }
+            if host.contains("*") || IPv4Address(host) != nil { return "use the host name \(host). \(Self.deployOnce)" }
             let wildcard = ProxyRoutes.wildcard(above: host)
-            if host == wildcard || requester.shared.singlesOut(host: host, under: wildcard) { continue }
             if let holder = foreign.first(where: { $0.domains.contains(wildcard) }) {
-                return "use \(host), which is already served by the app \(holder.name). \(advice("hosts", host))"
+                return "use \(host), which is already served by the app \(holder.name). \(Self.deployOnce)"
             }
         }
         return nil
@@ -77,9 +70,9 @@ private struct SharedClaims {
     private var portRefusal: String? {
         let kept = current.flatMap(\.services).flatMap(\.ports)
         for port in app.services.flatMap(\.ports) {
-            let allowed = requester.shared.portRanges + kept.filter { $0.transport == port.transport }.map(\.ports)
+            let allowed = kept.filter { $0.transport == port.transport }.map(\.ports)
             if allowed.contains(where: { port.ports.clamped(to: $0) == port.ports }) { continue }
-            return "publish port \(port.nodePorts). \(advice("ports", String(port.nodePorts.prefix { $0 != "/" })))"
+            return "publish port \(port.nodePorts). \(Self.deployOnce)"
         }
         return nil
     }
@@ -92,7 +85,7 @@ private struct SharedClaims {
             guard mounts(app), !current.contains(where: mounts), let user = foreign.first(where: mounts) else {
                 continue
             }
-            return "mount \(directory), which the app \(user.name) uses. Use a volume, or \(Self.deployOnce)"
+            return "mount \(directory), which the app \(user.name) uses. \(Self.deployOnce). Or use a volume"
         }
         return nil
     }
@@ -101,9 +94,9 @@ private struct SharedClaims {
         let name = network.clusterName(in: app.name)
         let neighbors = foreign.filter { $0.isOn(name) }
         let isOwn = owners[name].map(requester.covers(app:)) ?? (neighbors.isEmpty && network.isNamed(after: app.name))
-        guard isOwn || requester.shared.covers(network: name) || current.contains(where: { $0.isOn(name) }) else {
+        guard isOwn || current.contains(where: { $0.isOn(name) }) else {
             let ownNetwork = #". For a network of the app's own, remove "name", "external" or "network_mode""#
-            return "join the network \(name). \(advice("networks", name))" + (network.isExternal ? ownNetwork : "")
+            return "join the network \(name). \(Self.deployOnce)" + (network.isExternal ? ownNetwork : "")
         }
         // The default network has no short names or aliases, and cannot be internal.
         guard !neighbors.isEmpty || !isOwn, name != ServiceNetwork.clusterDefault.name else { return nil }
@@ -117,12 +110,12 @@ private struct SharedClaims {
 
     /// Refuses a new DNS name that could divert the connections of other apps.
     ///
-    /// Any name can hide a host outside the cluster, so a guest needs a grant for each. The owner or the first member may add
+    /// Any name can hide a host outside the cluster, so a guest may add none. The owner or the first member may add
     /// short names, because other apps join the network to use them.
     private func nameRefusal(on network: String, isOwn: Bool, neighbors: [App]) -> String? {
         let added = app.names(on: network).subtracting(current.flatMap { $0.names(on: network) })
-        for name in added.subtracting(requester.shared.hosts).sorted() {
-            let isAllowed = (isOwn || neighbors.isEmpty) && !name.contains(".") || requester.shared.covers(host: name)
+        for name in added.sorted() {
+            let isAllowed = (isOwn || neighbors.isEmpty) && !name.contains(".")
             // An app that has the name itself always reaches its own service.
             let isTaken = neighbors.contains { !$0.names(on: network).contains(name) && resolves(name, from: $0) }
             let hosts = [name, ProxyRoutes.wildcard(above: name)]
@@ -130,7 +123,7 @@ private struct SharedClaims {
             guard isTaken || isServed || !isAllowed else { continue }
             return
                 "add the name \(name) to the network \(network), where it could divert the connections of other apps. "
-                + advice("hosts", name)
+                + Self.deployOnce
         }
         return nil
     }

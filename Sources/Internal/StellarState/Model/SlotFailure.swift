@@ -41,7 +41,7 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
     /// Combines replica failures into one error, which gives the reason for the lowest replica id and names the other
     /// replicas. Returns nil if `failures` is empty.
     ///
-    /// - Parameter withLog: whether to append the first replica's last lines of output.
+    /// - Parameter withLog: whether to append the first replica's last lines of output, on lines of their own.
     package static func error(_ failures: [SlotFailure], withLog: Bool) -> StellarError? {
         let sorted = failures.sorted { $0.id < $1.id }
         guard let first = sorted.first else { return nil }
@@ -49,7 +49,9 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
         if sorted.count > 1 {
             message += "; also not running: \(sorted.dropFirst().map(\.id.description).joined(separator: ", "))"
         }
-        if withLog, !first.log.isEmpty { message += FailureText.output + first.log.joined(separator: "\n") }
+        if withLog, !first.log.isEmpty {
+            message += "\n(last output)\n" + first.log.joined(separator: "\n").withoutRemedies
+        }
         return StellarError(first.code, message)
     }
 }

@@ -15,7 +15,7 @@ extension StellarError {
     package init(of error: any Error) {
         switch error {
         case let error as StellarError: self = error
-        case let error as any DaemonError: self.init(error.code, error.message)
+        case let error as any DaemonError: self.init(error.code, problems: error.problems)
         case let error as any StellarErrorConvertible: self = error.stellarError
         case let error as AppFileErrors: self.init(.invalidArgument, error.description)
         case let error as PlacementErrors: self.init(.failedPrecondition, error.description)
@@ -23,7 +23,6 @@ extension StellarError {
             self.init(error.code == .full ? .resourceExhausted : .internalError, "storage: \(error.message)")
         case let error as StoreError: self.init(Self.code(error), error.description)
         case let error as StorePeerError: self.init(Self.code(error.code), error.message)
-        case let error as StoreBackupError: self.init(.invalidArgument, "data: \(error)")
         case is CancellationError: self.init(.cancelled, "cancelled")
         default: self.init(.unknown, "\(error)")
         }

@@ -1,4 +1,4 @@
-package import StellarCore
+import StellarCore
 import StellarNet
 
 extension AppCache {
@@ -18,9 +18,4 @@ extension AppCache {
         let names = Set(involved.flatMap { $0.assignment.entries.map(\.node) + $0.moves.values.map(\.from) })
         return nodes.filter { $0.isSelf || names.contains($0.id) }
     }
-}
-
-extension Service {
-    /// Whether clients can reach the service through any node.
-    package var isExposed: Bool { !ports.isEmpty || endpoints.contains { $0.protocol == .http && $0.host != nil } }
 }

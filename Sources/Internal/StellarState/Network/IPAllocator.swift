@@ -7,7 +7,7 @@ import Synchronization
 /// Allocates the IP addresses of containers and services from this node's subnet. An allocation is on disk before it is returned, and is not
 /// replicated.
 ///
-/// The keys match the original Stellar's: `ips.<node>.<container id>`. A service's id is `service:<app>.<service>`.
+/// The keys are `ips.<node>.<container id>`. A service's id is `service:<app>.<service>`.
 package actor IPAllocator {
     private let store: any StoreBackend
     private let database: Database

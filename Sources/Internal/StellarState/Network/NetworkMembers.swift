@@ -20,7 +20,7 @@ struct NetworkMember: Sendable, Hashable, Codable {
 
 extension NetworkTopology {
     package init(_ cache: AppCache) {
-        self.init(revisions: cache.apps.values.map { $0.rollout?.isRetired == true ? [$0.app] : $0.specs })
+        self.init(revisions: cache.apps.values.map { $0.rollout?.update?.isRetired == true ? [$0.app] : $0.specs })
     }
 }
 

@@ -33,7 +33,7 @@ extension NetworkNodeChange {
         if !staying.isEmpty, changed.node.group != nodes.first(where: { $0.id == node })?.node.group {
             preview.messages.append(
                 "The replicas of \(staying.joined(separator: ", ")) stay on \(node), outside their group. "
-                    + "To move them: sctl node drain --with-volumes \(node)"
+                    + "To move them: \(Remedy("node", "drain", "--with-volumes", node))"
             )
         }
         preview.exposedServices = Set(changes.filter(\.wasPrivate).map(\.service)).sorted()
@@ -48,9 +48,7 @@ extension NetworkNodeChange {
             NodeGroups.Peer(id: $0.id, group: $0.node.group, isPublic: $0.isPublic, isNeighbor: false)
         }
         let group = hasTunnels ? NodeGroups.choose(for: node, isPublic: isPublic, among: peers) : NodeGroups.main
-        var added = PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
-        added.isNewcomer = true
-        return added
+        return PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
     }
 }
 

@@ -1,37 +1,6 @@
 import StellarAPI
 package import StellarCore
 
-/// A way into a service that becomes public, or that closes, on some nodes.
-package struct PortChange: Sendable, Hashable {
-    package enum Subject: Sendable, Hashable {
-        /// A published port. Only its numbers on the node and its transport are set.
-        case port(PublishedPort)
-        /// A host name that the proxy serves.
-        case host(String)
-        /// A host name for which the proxy listens, but refuses clients with public addresses.
-        case privateHost(String)
-        /// Whichever ports the service opens in the host's network.
-        case hostNetwork
-
-        package var isProxied: Bool {
-            switch self {
-            case .host, .privateHost: true
-            case .port, .hostNetwork: false
-            }
-        }
-    }
-
-    /// The service, as `app.service`.
-    package var service: String
-    package var subject: Subject
-    /// The names of the nodes, sorted.
-    package var nodes: [String]
-    /// The change, as a sentence for the user.
-    package var message: String
-    /// Whether this is a port that was public on no node. Always false for a host name.
-    package var wasPrivate = false
-}
-
 /// The public ports and host names of apps, by node. Commands compare the values before and after a change.
 ///
 /// A port that follows its replicas counts on every node that could get one. An automatic move therefore never makes a
@@ -63,7 +32,7 @@ package struct PortExposure: Sendable {
             let numbers = PublishedPort(port.ports, to: port.ports.lowerBound, transport: port.transport)
             let key = Key(service: name, subject: .port(numbers))
             let open = desired.nodes(opening: port, of: service, among: nodes)
-            let possible = open.union(desired.possibleNodes(of: service, among: nodes))
+            let possible = open.union(desired.allowedNodes(of: service, among: nodes))
             var reach = reaches[key] ?? Reach()
             // A replica can still be assigned to a node that was removed.
             reach.openNodes.formUnion(open.intersection(nodes.listening(at: port.place).map(\.id)))
@@ -73,7 +42,7 @@ package struct PortExposure: Sendable {
         }
         if service.networkMode == .host, service.job == nil {
             reaches[Key(service: name, subject: .hostNetwork)] = Reach(
-                publicNodes: publicNodes.intersection(desired.possibleNodes(of: service, among: nodes)),
+                publicNodes: publicNodes.intersection(desired.allowedNodes(of: service, among: nodes)),
                 openNodes: desired.nodes(of: service.name),
                 followsReplicas: true
             )

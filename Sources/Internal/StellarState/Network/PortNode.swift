@@ -9,10 +9,6 @@ package struct PortNode: Sendable {
     package var exposedAddresses: [IPv4Address] = []
     /// The IPv4 addresses of the node's interfaces; empty if it has not reported them.
     var localAddresses: [IPv4Address] = []
-    /// Whether the node runs version 0.4.0, which opens a port even if its service cannot run there.
-    package var opensEveryPort = false
-    /// See ``NodeGroupRecord/isNewcomer``.
-    package var isNewcomer = false
 
     package var id: String { node.id }
 
@@ -28,7 +24,6 @@ package struct PortNode: Sendable {
         // Behind 1:1 NAT, the connections arrive at a private address.
         exposedAddresses = (outer.allSatisfy(local.contains) ? outer : local).compactMap { IPv4Address($0) }
         localAddresses = local.compactMap { IPv4Address($0) }
-        opensEveryPort = view.featureLevel == 0
     }
 
     /// Whether the internet may reach a port at `place`. Only the node knows its interfaces, so each of them counts.
@@ -58,39 +53,23 @@ extension StoreBackend {
     /// This node, with its current labels.
     package func portNode(own: Node) -> PortNode { portNode(labeled([.itself(own)])[0]) }
 
-    private func portNode(_ view: NodeView) -> PortNode {
-        var node = PortNode(view, addresses: addresses(of: view.id))
-        node.isNewcomer = isNewcomer(view.id)
-        return node
-    }
+    private func portNode(_ view: NodeView) -> PortNode { PortNode(view, addresses: addresses(of: view.id)) }
 }
 
 extension DesiredApp {
-    /// The nodes that have a replica of a service, or could get one without a command.
-    func possibleNodes(of service: Service, among all: [PortNode]) -> Set<String> {
-        // Version 0.4.0 places an app without a group on any node.
-        guard all.contains(where: \.opensEveryPort) else { return allowedNodes(of: service, among: all) }
-        return nodes(of: service.name).union(all.filter { mayRun(service, on: $0.node) }.map(\.id))
-    }
-
     /// The nodes that have a replica of a service, or that its app file and its group allow.
-    private func allowedNodes(of service: Service, among all: [PortNode]) -> Set<String> {
-        let allowed = all.filter { node in
-            allows(service, on: node) || ids(on: node.id).contains { $0.service == service.name }
-        }
-        return nodes(of: service.name).union(allowed.map(\.id))
+    func allowedNodes(of service: Service, among all: [PortNode]) -> Set<String> {
+        nodes(of: service.name).union(all.filter { mayRun(service, on: $0.node) }.map(\.id))
     }
 
     /// Whether the app file and the app's group allow a service on a node.
     func allows(_ service: Service, on node: PortNode) -> Bool {
-        guard service.staysInGroup else { return !Placement.candidates(for: service, among: [node.node]).isEmpty }
-        return node.node.takesApps(of: group, isNewcomer: node.isNewcomer)
+        !Placement.candidates(for: service, among: [node.node], in: group).isEmpty
     }
 
     /// The nodes on which a service's published port is open.
     func nodes(opening port: PublishedPort, of service: Service, among all: [PortNode]) -> Set<String> {
         guard service.mode(of: port) == .mesh else { return nodes(of: service.name) }
-        let others = all.filter { port.mode == .mesh || $0.opensEveryPort || scopesPorts != true && !$0.isNewcomer }
-        return allowedNodes(of: service, among: all).union(others.map(\.id))
+        return allowedNodes(of: service, among: all).union(port.mode == .mesh ? all.map(\.id) : [])
     }
 }

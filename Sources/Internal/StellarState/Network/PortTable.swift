@@ -13,6 +13,8 @@ package struct PortTable: Sendable {
         package var nodes: Set<String>
         /// The container ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16] = [:]
+        /// The numbers of the replicas whose older revision did not admit everyone who can reach this port.
+        var excludedReplicas: Set<Int> = []
 
         /// Whether the port is one that the proxy uses internally. A service on such a port could redirect Caddy's
         /// traffic.
@@ -71,7 +73,8 @@ package struct PortTable: Sendable {
                     nodes: desired.nodes(opening: port, of: service, among: nodes),
                     formerPorts: former.compactMapValues {
                         $0.ports.first { $0.ports == port.ports && $0.overlaps(port) }?.containerPort
-                    }
+                    },
+                    excludedReplicas: Set(former.filter { $0.value.wouldBeExposed(by: port) }.keys)
                 )
             }
         }
@@ -85,13 +88,26 @@ package struct PortTable: Sendable {
     package func forwards(on node: String, all: [String: [Replica]], own: [String: [Replica]]) -> [(Entry, PortForward)]
     {
         entries.filter { $0.isOpen(on: node) }.map { entry in
-            let replicas = (entry.mode == .mesh ? all : own)[entry.service]?.nearest ?? []
+            let serving = (entry.mode == .mesh ? all : own)[entry.service] ?? []
+            let replicas = serving.filter { !entry.excludedReplicas.contains($0.number) }.nearest
             var forward = PortForward(entry.port, to: replicas.map(\.address).sorted())
             for replica in replicas where entry.formerPorts[replica.number] != entry.port.containerPort {
                 forward.otherPorts[replica.address] = entry.formerPorts[replica.number]
             }
             return (entry, forward)
         }
+    }
+}
+
+extension Service {
+    /// Whether `later`, a port of a newer revision, would bypass this revision's proxy restrictions or its choice of addresses.
+    fileprivate func wouldBeExposed(by later: PublishedPort) -> Bool {
+        let same = ports.filter {
+            $0.transport == later.transport && ($0.ports == later.ports || $0.containerPort == later.containerPort)
+        }
+        guard same.isEmpty else { return !same.contains { [later.place, .everywhere, .allIPv4].contains($0.place) } }
+        let reached = Int(later.containerPort)..<Int(later.containerPort) + later.ports.count
+        return endpoints.contains { $0.http?.restrictsAccess == true && reached.contains(Int($0.port)) }
     }
 }
 
@@ -182,10 +198,6 @@ extension Service {
 extension App {
     /// Whether the app has an HTTP endpoint.
     package var hasHost: Bool { firstHost != nil }
-
-    package func publishes(tcpPort port: Int) -> Bool {
-        services.flatMap(\.ports).contains { $0.transport == .tcp && $0.ports.contains(UInt16(clamping: port)) }
-    }
 
     /// The host name of the app's first HTTP endpoint.
     fileprivate var firstHost: String? {

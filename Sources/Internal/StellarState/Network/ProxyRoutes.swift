@@ -2,6 +2,9 @@ package import StellarCore
 package import StellarNet
 
 /// The HTTP proxy's routing table, derived from the apps and their running replicas.
+///
+/// A replica is a backend of a route only while the route has at least the access restrictions of the replica's own version.
+/// During a rollout, a route therefore combines the restrictions of the old and new versions.
 package struct ProxyRoutes: Sendable, Hashable {
     /// The host name and path prefix that a route matches.
     package struct Place: Sendable, Hashable, Comparable, CustomStringConvertible {
@@ -29,6 +32,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         package var options: Endpoint.HTTP
         /// The addresses and ports of the replicas that receive the route's requests; empty while no replica is serving.
         package var backends: [ProxyTarget] = []
+        /// The ``backends`` of each version, while a rollout has more than one among them.
+        package var versions: [[ProxyTarget]] = []
         /// Whether the containers of one of ``services`` are being replaced, restarted or moved.
         var isBeingReplaced = false
         /// The replicas of the route's login gate.
@@ -42,17 +47,41 @@ package struct ProxyRoutes: Sendable, Hashable {
 
         /// The login gate's service, as `app.service`. It always belongs to the route's own app.
         var gateService: String? { options.forwardAuth.map { "\(app).\($0.service)" } }
+
+        /// See ``HTTPAccess/add(_:prevails:)``.
+        fileprivate mutating func restrict(to other: HTTPAccess, host: String, prevails: Bool) {
+            var access = HTTPAccess(options, host: host)
+            let networks = access.networks
+            access.add(other, prevails: prevails)
+            options.users = access.users
+            options.forwardAuth = access.gate
+            options.directives = access.directives
+            if access.networks != networks { options.allowedNetworks = access.networks }
+        }
     }
 
     /// A service endpoint whose replicas are backends of a route.
     private struct Source: Sendable {
         /// The service, as `app.service`.
         var service: String
+        /// The service's name within its app.
+        var name: String
         var port: UInt16
         /// The ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16]
         var isInRollout: Bool
         var isStopped: Bool
+        /// Whether all of its replicas are ``Rollout/untested``.
+        var isUntested: Bool
+        /// The specs of the service that the route protects well enough, by their `accessHash`.
+        var versions: [(accessHash: String?, service: Service)] = []
+
+        /// Whether a replica may be a backend. It says itself what it runs, because its node may be behind or ahead of this one.
+        func admits(_ replica: Replica) -> Bool {
+            replica.accessHash == nil || versions.contains { $0.accessHash == replica.accessHash }
+                // A deploy that changes only the restrictions applies to the same container.
+                || versions.contains { SpecificationHash(of: $0.service) == replica.specification }
+        }
     }
 
     package private(set) var routes: [Place: Route] = [:]
@@ -76,57 +105,113 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// - Parameter replicas: The serving replicas, by `app.service`.
     package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:], drained: Set<String> = []) {
         self.drained = drained
-        for desired in apps.sorted(by: DesiredApp.isOlder) {
-            let app = desired.app.name
-            // While a service is being renamed, the route keeps its old settings, unless only the new ones restrict access.
-            for service in desired.removedServices + desired.services {
-                let id = "\(app).\(service.name)"
-                let former = desired.oldSpecs(of: service.name)
-                for endpoint in service.endpoints where endpoint.protocol == .http {
-                    guard let host = endpoint.host?.lowercased() else { continue }
-                    if let holder = holders[host], holder != app {
-                        refused.append((host, app, holder))
-                        continue
-                    }
-                    holders[host] = app
-                    if self.apps.last != app { self.apps.append(app) }
-                    let options = endpoint.http ?? .init()
-                    let place = Place(host: host, path: options.path)
-                    routes[place, default: Route(app: app, services: [], options: options)].services.append(id)
-                    if options.restrictsAccess, routes[place]?.options.restrictsAccess == false {
-                        routes[place]?.options = options
-                    }
-                    let formerPorts = former.compactMapValues { $0.port(for: endpoint) }
-                    sources[place, default: []].append(
-                        Source(
-                            service: id,
-                            port: endpoint.port,
-                            formerPorts: formerPorts,
-                            isInRollout: desired.isReplacing(service),
-                            isStopped: service.replicas == 0 || desired.isRestoring(service.name)
-                        )
-                    )
-                    places[id, default: []].insert(place)
-                }
-            }
-        }
+        for desired in apps.sorted(by: DesiredApp.isOlder) { addRoutes(of: desired) }
         for (place, route) in routes {
             if let gate = route.gateService { places[gate, default: []].insert(place) }
         }
         for place in sources.keys { setBackends(of: place, replicas) }
     }
 
+    private mutating func addRoutes(of desired: DesiredApp) {
+        let app = desired.app.name
+        var own: Set<Place> = []
+        // While a service is being renamed, the route keeps its old settings.
+        for service in desired.removedServices + desired.services {
+            for endpoint in service.endpoints {
+                guard let place = endpoint.place else { continue }
+                if let holder = holders[place.host], holder != app {
+                    refused.append((place.host, app, holder))
+                    continue
+                }
+                add(endpoint, at: place, of: service, in: desired)
+                own.insert(place)
+            }
+        }
+        guard !own.isEmpty else { return }
+        apps.append(app)
+        let oldApps = desired.runningOldSpecs
+        // A protected endpoint that was dropped stays, because its requests could go to a shorter path or a wildcard.
+        let hosts = Set(own.map(\.host))
+        for old in oldApps.flatMap(\.services) {
+            for var endpoint in old.endpoints where endpoint.http?.restrictsAccess == true {
+                guard let place = endpoint.place, routes[place] == nil, holders[place.host] ?? app == app,
+                    hosts.contains(place.host) || hosts.contains(Self.wildcard(above: place.host))
+                else { continue }
+                let service = desired.app.service(named: old.name) ?? old
+                endpoint.port = service.endpoints.serving(place, stripsPath: false)?.port ?? endpoint.port
+                add(endpoint, at: place, of: service, in: desired)
+                own.insert(place)
+            }
+        }
+        let pinned = desired.pinned
+        for place in own { protect(place, of: desired, pinned: pinned, oldApps: oldApps) }
+    }
+
+    private mutating func add(_ endpoint: Endpoint, at place: Place, of service: Service, in desired: DesiredApp) {
+        let app = desired.app.name
+        let id = "\(app).\(service.name)"
+        holders[place.host] = app
+        routes[place]?.restrict(to: endpoint.access, host: place.host, prevails: true)
+        routes[place, default: Route(app: app, services: [], options: endpoint.http ?? .init())].services.append(id)
+        sources[place, default: []].append(
+            Source(
+                service: id,
+                name: service.name,
+                port: endpoint.port,
+                formerPorts: desired.oldSpecs(of: service.name).compactMapValues { $0.port(for: endpoint) },
+                isInRollout: desired.isReplacing(service),
+                isStopped: service.replicas == 0 || desired.isRestoring(service.name),
+                isUntested: desired.rollout.map { $0.untested.isSuperset(of: desired.placedReplicas(of: service.name)) }
+                    ?? false
+            )
+        )
+        places[id, default: []].insert(place)
+    }
+
+    /// Adds the restrictions of the old versions that still run to a route, and finds the versions that it may lead to.
+    ///
+    /// If the restrictions cannot be combined, the route's old replicas keep theirs, and get all requests until they are gone.
+    private mutating func protect(_ place: Place, of desired: DesiredApp, pinned: App, oldApps: [App]) {
+        guard var route = routes[place], let names = sources[place]?.map(\.name) else { return }
+        let stripsPath = route.options.stripsPath
+        // An old replica of any service counts, because the route's own service may only pass requests on to it.
+        for old in oldApps {
+            guard let endpoint = old.services.flatMap(\.endpoints).serving(place, stripsPath: stripsPath) else {
+                continue
+            }
+            route.restrict(to: endpoint.access, host: place.host, prevails: false)
+        }
+        let oldSpecs = names.map { name in desired.oldSpecs(of: name).sorted { $0.key < $1.key }.map(\.value) }
+        for access in oldSpecs.joined().flatMap({ $0.endpoints.restrictions(at: place, stripsPath: stripsPath) }) {
+            route.restrict(to: access, host: place.host, prevails: true)
+        }
+        routes[place] = route
+        let access = HTTPAccess(route.options, host: place.host)
+        for (index, name) in names.enumerated() {
+            let versions = Set(oldSpecs[index] + pinned.services.filter { $0.name == name }).filter {
+                $0.endpoints.restrictions(at: place, stripsPath: stripsPath).allSatisfy(access.isAtLeast)
+            }
+            sources[place]?[index].versions = versions.map { ($0.endpoints.accessHash, $0) }
+        }
+    }
+
     private mutating func setBackends(of place: Place, _ replicas: [String: [Replica]]) {
         // A hash or cookie must lead to the same replica on every node.
         let policy = routes[place]?.options.policy
         let usesAll = policy == .clientHash || policy == .pathHash || policy == .cookie
-        let backends = sources[place, default: []].flatMap { source -> [ProxyTarget] in
-            let all = replicas[source.service, default: []]
-            return (usesAll ? all : all.nearest).map {
-                ProxyTarget(address: $0.address, port: source.formerPorts[$0.number] ?? source.port)
+        let tested = sources[place, default: []].filter { !$0.isUntested && replicas[$0.service]?.isEmpty == false }
+        var backends: [(target: ProxyTarget, replica: Replica)] = []
+        for source in tested.nonEmpty ?? sources[place, default: []] {
+            let all = replicas[source.service, default: []].filter(source.admits)
+            backends += (usesAll ? all : all.nearest).map {
+                (ProxyTarget(address: $0.address, port: source.formerPorts[$0.number] ?? source.port), $0)
             }
         }
-        routes[place]?.backends = backends.sorted()
+        backends.sort { $0.target < $1.target }
+        routes[place]?.backends = backends.map(\.target)
+        let isInRollout = sources[place, default: []].contains(where: \.isInRollout)
+        let versions = Dictionary(grouping: isInRollout ? backends : [], by: \.replica.specification).values
+        routes[place]?.versions = versions.count > 1 ? versions.map { $0.map(\.target) }.sorted { $0[0] < $1[0] } : []
         let isBeingReplaced = sources[place, default: []].contains {
             !$0.isStopped && ($0.isInRollout || drained.contains($0.service))
         }
@@ -223,7 +308,7 @@ package struct ProxyRoutes: Sendable, Hashable {
         var holders = ProxyRoutes(others).holders
         // Also reserve the host names of other apps' old revisions, because a rollback would make those apps use the names
         // again.
-        for form in others.flatMap({ $0.rollout?.former ?? [] }) {
+        for form in others.flatMap({ $0.releases.dropFirst() }) {
             for endpoint in form.app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
                 guard let host = endpoint.host?.lowercased(), holders[host] == nil else { continue }
                 holders[host] = form.app.name
@@ -301,10 +386,19 @@ extension Endpoint.HTTP {
 }
 
 extension DesiredApp {
+    /// The older ``specs`` that a replica may still run.
+    fileprivate var runningOldSpecs: [App] {
+        let running = Array((rollout?.services ?? [:]).values) + release.upgradedReplicas.values
+        return specs.filter { spec in
+            running.contains { spec.service(named: $0.name)?.endpoints == $0.endpoints } && spec != app
+        } + releases.flatMap(\.mixedEndpoints)
+    }
+
     fileprivate func isReplacing(_ service: Service) -> Bool {
-        guard let rollout, rollout.state == .running, !rollout.isFirstDeploy else { return false }
+        guard let rollout, !rollout.isFirstStart else { return false }
         return rollout.former.contains {
-            $0.app.service(named: service.name) != service || $0.images[service.image] != images[service.image]
+            spec(of: $0.release).service(named: service.name) != service
+                || $0.release.images[service.image] != images[service.image]
         }
     }
 }

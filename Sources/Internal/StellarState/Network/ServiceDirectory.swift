@@ -13,16 +13,22 @@ package struct Replica: Sendable, Hashable {
     package var pid: UInt32 = 0
     /// Whether the replica passes its health check, or has none. If not, it is used only while no other replica does.
     package var isServing = true
+    /// See ``SlotStatus/isAnswering``.
+    package var isAnswering = false
     /// Whether the replica's health check has neither passed nor given up yet.
     package var isStarting = false
     /// Whether the replica's service has published ports.
     package var isPublished = false
-    /// How long requests in flight may take to finish when the replica stops. Accurate only for replicas on this node.
-    package var drainTimeout = Service.defaultDrainTimeout
+    /// See `Service.drainTimeout`. Set only for replicas on this node.
+    package var drainTimeout: Duration?
     /// The replica number. It is only set in the results of ``ServiceDirectory/serving(_:on:)``.
     package var number = 0
     /// The round trip to the replica's node, if known. The directory sets it only for serving replicas.
     package var roundTrip: Duration?
+    /// The hash of the spec that the replica runs, if known.
+    package var specification: SpecificationHash?
+    /// The `accessHash` of the endpoints in that spec.
+    package var accessHash: String?
 
     package init(
         address: IPv4Address,
@@ -31,7 +37,7 @@ package struct Replica: Sendable, Hashable {
         pid: UInt32 = 0,
         isServing: Bool = true,
         isPublished: Bool = false,
-        drainTimeout: Duration = Service.defaultDrainTimeout,
+        drainTimeout: Duration? = nil,
         number: Int = 0
     ) {
         self.address = address
@@ -76,6 +82,8 @@ package final class ServiceDirectory: Sendable {
         var serving: [String: [Place: Replica]] = [:]
         /// The replicas that run but do not pass their health check, by `app.service`.
         var unready: [String: [Place: Replica]] = [:]
+        /// By `app.service`: the numbers of the replicas that take requests only if no other does; see ``Rollout/untested``.
+        var untested: [String: Set<Int>] = [:]
         /// The services whose last serving replica was stopped on purpose, as in a restart or a move.
         var drained: Set<String> = []
         /// For each reader, the services whose replicas changed since its last call of ``takeChanges(for:)``.
@@ -84,6 +92,18 @@ package final class ServiceDirectory: Sendable {
         func counts(_ id: ContainerID, on node: String) -> Bool {
             let location = Location(id: id, node: node)
             return unavailable.contains(node) ? kept.contains(location) : !excluded.contains(location)
+        }
+
+        /// The replicas that get a service's traffic: the tested ones before the others, and among those the ready ones first.
+        func best(of service: String) -> [Place: Replica]? {
+            guard let untested = untested[service] else { return serving[service] ?? answering(service) }
+            let ranks = [serving[service], answering(service)].compactMap(\.self)
+            return ranks.lazy.compactMap { $0.filter { !untested.contains($0.key.number) }.nonEmpty }.first
+                ?? ranks.first
+        }
+
+        private func answering(_ service: String) -> [Place: Replica]? {
+            unready[service]?.filter(\.value.isAnswering).nonEmpty
         }
 
         func isEnding(_ replica: Replica, _ id: ContainerID, on node: String) -> Bool {
@@ -183,7 +203,7 @@ package final class ServiceDirectory: Sendable {
     package func setDrained(_ id: ContainerID) {
         let service = "\(id.app).\(id.service)"
         state.withLock { state in
-            guard state.serving[service] == nil else { return }
+            guard state.best(of: service) == nil else { return }
             state.drained.insert(service)
             state.changed[.routes]?.insert(service)
         }
@@ -278,14 +298,14 @@ package final class ServiceDirectory: Sendable {
         let wasServed = state.serving[service] != nil
         var replica = replica
         replica?.number = id.replica
-        if replica?.isServing == true { replica?.roundTrip = state.roundTrips[node] }
+        if replica?.isServing == true || replica?.isAnswering == true { replica?.roundTrip = state.roundTrips[node] }
         state.serving[service, default: [:]][place] = replica?.isServing == true ? replica : nil
         state.unready[service, default: [:]][place] = replica?.isServing == false ? replica : nil
         if state.serving[service]?.isEmpty == true { state.serving[service] = nil }
         if state.unready[service]?.isEmpty == true { state.unready[service] = nil }
         for reader in [Reader.routes, .ports] { state.changed[reader]?.insert(service) }
         let isServed = state.serving[service] != nil
-        if isServed { state.drained.remove(service) }
+        if isServed || replica?.isAnswering == true { state.drained.remove(service) }
         func publish(_ replica: Replica?, at place: Place) {
             let id = ContainerID(app: id.app, service: id.service, replica: place.number)
             let records = replica.map { SlotRecords.all(of: id, $0, on: place.node, isServiceHealthy: isServed) }
@@ -310,21 +330,24 @@ package final class ServiceDirectory: Sendable {
         state.withLock { $0.changed.updateValue([], forKey: reader) ?? [] }
     }
 
-    /// The serving replicas by `app.service`, optionally limited to some services or to one node.
+    /// The serving replicas by `app.service`, optionally limited to some services or to one node. A service without any has
+    /// those that answer although their check does not pass.
     package func serving(_ services: [String]? = nil, on node: String? = nil) -> [String: [Replica]] {
         state.withLock { state in
-            (services ?? Array(state.serving.keys)).reduce(into: [:]) { serving, service in
-                serving[service] = state.serving[service]?.compactMap { node == nil || $0.node == node ? $1 : nil }
+            (services ?? Array(state.serving.keys) + state.unready.keys).reduce(into: [:]) { serving, service in
+                serving[service] = state.best(of: service)?.compactMap {
+                    node == nil || $0.node == node ? $1 : nil
+                }
             }
         }
     }
 
-    /// Like ``serving(_:on:)``, but a service without a serving replica has its running ones. Health only chooses between
+    /// Like ``serving(_:on:)``, but a service without any has its running ones. Health only chooses between
     /// replicas: the members of a cluster often become healthy only after they have reached each other.
     package func reachable(_ services: [String]? = nil, on node: String? = nil) -> [String: [Replica]] {
         state.withLock { state in
             (services ?? Array(state.serving.keys) + state.unready.keys).reduce(into: [:]) { found, service in
-                let places = state.serving[service] ?? state.unready[service]
+                let places = state.best(of: service) ?? state.unready[service]
                 found[service] = places?.compactMap { node == nil || $0.node == node ? $1 : nil }
             }
         }
@@ -339,6 +362,30 @@ package final class ServiceDirectory: Sendable {
         }
         let names = names.map { ContainerID(app: app, service: $0, replica: 0).serviceDNSName }
         zone.apply(.services(names, app: app))
+    }
+
+    /// Keeps visitors from the new replicas of an app that have not been tested. One that is removed stays out until it is gone.
+    package func setUntested(in desired: DesiredApp?, of app: String) {
+        var wanted: [String: Set<Int>] = [:]
+        for id in desired?.rollout?.untested ?? [] { wanted["\(app).\(id.service)", default: []].insert(id.replica) }
+        let hasChanged = state.withLock { state in
+            var hasChanged = false
+            for service in Set(state.untested.keys.filter { $0.hasPrefix("\(app).") }).union(wanted.keys) {
+                let leaving = state.untested[service, default: []].filter { number in
+                    ContainerID("\(service).\(number)").flatMap { desired?.assignment[$0] } == nil
+                        && [state.serving, state.unready].contains {
+                            $0[service]?.keys.contains { $0.number == number } == true
+                        }
+                }
+                let numbers = leaving.union(wanted[service] ?? []).nonEmpty
+                guard numbers != state.untested[service] else { continue }
+                state.untested[service] = numbers
+                for reader in [Reader.routes, .ports] { state.changed[reader]?.insert(service) }
+                hasChanged = true
+            }
+            return hasChanged
+        }
+        if hasChanged { for listener in listeners.withLock({ $0 }) { listener.yield() } }
     }
 
     // MARK: User-defined DNS records

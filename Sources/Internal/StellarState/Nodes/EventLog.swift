@@ -42,7 +42,7 @@ package final class EventLog: Sendable {
         write(String(decoding: Array(bytes.joined(separator: [Self.separator])), as: UTF8.self))
     }
 
-    /// Splits a log line into the event's text, type and fields. The type and fields are empty if version 0.4.0 wrote the line.
+    /// Splits a log line into the event's text, type and fields.
     package static func parse(
         _ line: ArraySlice<UInt8>
     ) -> (text: ArraySlice<UInt8>, type: String, fields: [String: String]) {

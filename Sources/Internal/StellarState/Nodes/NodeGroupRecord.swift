@@ -4,13 +4,7 @@ package import StellarCore
 package struct NodeGroupRecord: StoredValue {
     package var name: String
 
-    /// Whether the node never ran version 0.4.0. Apps from that version keep using all other nodes, and their ports there.
-    package var isNewcomer: Bool?
-
-    package init(name: String, isNewcomer: Bool = true) {
-        self.name = name
-        self.isNewcomer = isNewcomer
-    }
+    package init(name: String) { self.name = name }
 }
 
 extension NodeGroups {
@@ -44,11 +38,6 @@ extension NodeGroups {
 }
 
 extension StoreBackend {
-    /// See ``NodeGroupRecord/isNewcomer``. Only version 0.4.0 records a node's addresses without a group.
-    package func isNewcomer(_ node: String) -> Bool {
-        get(node, from: Tables.nodeGroups)?.isNewcomer ?? !contains(node, in: Tables.nodeAddresses)
-    }
-
     /// A node's group: the one that an operator has set with a label, or else the one that the node chose.
     package func group(of node: String) -> String {
         let label = get(node, from: Tables.nodeLabels)?.applied(to: [:])[NodeGroups.label]

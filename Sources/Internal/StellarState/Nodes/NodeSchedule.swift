@@ -1,14 +1,6 @@
 package import StellarCore
 import StellarStore
 
-/// An operator's restriction on scheduling replicas to a node.
-package enum NodeSchedule: String, StoredValue {
-    /// The node gets no new replicas.
-    case cordoned
-    /// The node gets no new replicas, and its existing ones move to other nodes.
-    case draining
-}
-
 /// A node's report that it cannot run containers.
 package struct NodeTrouble: StoredValue {
     package var reason: String

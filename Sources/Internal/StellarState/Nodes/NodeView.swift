@@ -23,9 +23,8 @@ package struct NodeView: Sendable, Hashable {
         }
     }
 
-    /// How long a node that left still counts as present. A daemon restart takes seconds and its containers keep
-    /// running, while a longer absence usually means that the machine was shut down.
-    package static let leaveGrace = Duration.seconds(60)
+    /// How long a node that left still counts as present.
+    package static let leaveGrace = ReschedulePlanner.leaveGrace
 
     /// How long a node counts as having just joined. The stores normally sync within two seconds, and retry after fifteen.
     package static let syncTime = Duration.seconds(30)

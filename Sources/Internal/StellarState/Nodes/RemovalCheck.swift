@@ -76,7 +76,7 @@ package struct RemovalCheck: Sendable {
         guard isAtRisk(volume) else { return nil }
         let problem = "\(node) has the only standby copy of volume \(volume.name)"
         guard let primary = volume.primary else {
-            return "\(problem), whose primary is not usable; see: sctl volumes list"
+            return "\(problem), whose primary is not usable; see: \(Remedy("volumes", "list", volume.name))"
         }
         // As long as the primary's group has another node, its standby copies do not leave that group.
         let group = members.first { $0.name == primary }?.group
@@ -86,7 +86,7 @@ package struct RemovalCheck: Sendable {
             return
                 "without \(node), no node can keep a standby copy of volume \(volume.name); add or uncordon one first"
         }
-        return volume.hasPolicy ? nil : "\(problem); run: sctl volumes copy \(volume.name) --to \(spare.name)"
+        return volume.hasPolicy ? nil : "\(problem); run: \(Remedy("volumes", "copy", volume.name, "--to", spare.name))"
     }
 }
 

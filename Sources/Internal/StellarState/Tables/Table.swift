@@ -28,25 +28,20 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     /// Declares a table whose records are stored in `bucket` and encoded with `codec`.
     ///
     /// - Parameters:
-    ///   - contents: A noun for error messages, such as "DNS records".
     ///   - prefix: Separates tables that share a bucket.
     ///   - isCached: Keeps recently decoded rows, for a table that is read far more often than it changes.
     init(
-        _ contents: String,
         bucket: String,
         prefix: String = "",
         codec: TableCodec<Value>,
         isCached: Bool = false,
         owner: TableLayout.Owner = .cluster,
-        restore: TableLayout.Restore = .never,
         rebuild: TableLayout.Rebuild = .never
     ) {
         layout = TableLayout(
-            contents: contents,
             bucket: bucket,
             prefix: prefix,
             owner: owner,
-            restore: restore,
             rebuild: rebuild
         ) {
             Key(keyText: $0)?.firstComponent
@@ -62,7 +57,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     ///
     /// - Parameter value: nil deletes the record.
     package func put(_ value: Value?, at key: Key) -> StoreChange {
-        invariant(Tables.layout(of: storeKey(key))?.prefix == layout.prefix, "add \(layout.contents) to Tables.all")
+        invariant(Tables.layout(of: storeKey(key))?.prefix == layout.prefix, "add the table to Tables.all")
         return StoreChange(storeKey(key), value.map(codec.encode))
     }
 
@@ -90,24 +85,13 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
 /// A table's bucket and key prefix, with its ownership and restore policy.
 package struct TableLayout: Sendable {
-    /// The owner of a table's records, which determines who may write them and when they are deleted.
+    /// The owner of a table's records, which determines when they are deleted.
     enum Owner: Sendable {
         /// Each record belongs to the node named by the first component of its key. `sctl node remove` deletes that
         /// node's records.
         case node
-        /// The records belong to the cluster as a whole, and only the daemon writes them.
+        /// The records belong to the cluster as a whole.
         case cluster
-        /// The records belong to API clients, which may also write them directly through the Datastore service.
-        case clients
-    }
-
-    /// The table's policy for `Datastore.Restore`.
-    enum Restore: Sendable {
-        case never
-        /// A restore adds the backup's records that the table lacks, and keeps the existing records.
-        case addMissing
-        /// A restore makes the table equal to the backup, and deletes records that are not in the backup.
-        case replace
     }
 
     /// The table's policy for `sctl cluster init --restore`.
@@ -119,11 +103,9 @@ package struct TableLayout: Sendable {
         case fromLatestBackup
     }
 
-    let contents: String
     package let bucket: String
     let prefix: String
     let owner: Owner
-    let restore: Restore
     let rebuild: Rebuild
     /// Parses a key without the prefix and returns its first component.
     let firstComponent: @Sendable (String) -> String?

@@ -1,6 +1,6 @@
 package import StellarAPI
 package import StellarCore
-package import StellarNet
+import StellarNet
 package import StellarStore
 
 /// Every kind of record in the replicated store.
@@ -10,25 +10,25 @@ package import StellarStore
 /// A table needs no flag for encryption: the values of all tables are encrypted on disk and in backups. Keys are not, so
 /// never put a secret in a key.
 package enum Tables {
-    /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl node remove` look up
-    /// each table's owner and restore policy here.
+    /// The layouts of all tables. `sctl cluster init --restore` and `sctl node remove` look up each table's rebuild rule
+    /// and owner here.
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
-        amendments.layout, choices.layout, removals.layout, pendingCommands(of: Never.self).layout,
+        overrides.layout, removals.layout, pendingCommands(of: Never.self).layout,
         secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         volumeBackups.layout,
-        subnets.layout, routes.layout, dnsRecords.layout,
+        subnets.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
-        crashLoops.layout, restorePoints.layout,
-        backupKeys.layout, backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
+        crashLoops.layout, serverErrors.layout, restorePoints.layout,
+        backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
         retirements.layout, reinstatements.layout, backupPreferences.layout,
     ]
 
@@ -37,65 +37,43 @@ package enum Tables {
 
     /// Each app's current revision, which is the desired state written by its latest command. Keyed by app name.
     package static let apps = Table<String, DesiredApp>(
-        "apps",
         bucket: StoreBucket.apps,
-        codec: .json,
-        restore: .replace
+        codec: .json
     )
-    package static let amendments = Table<AmendmentKey, DesiredApp>(
-        "app amendments",
-        bucket: StoreBucket.amendments,
-        codec: .json,
-        restore: .replace
-    )
-    /// By app and ``AppChoice/Change/subject``.
-    package static let choices = Table<NestedKey<String>, AppChoice>(
-        "operator choices",
-        bucket: StoreBucket.choices,
-        codec: .json,
-        restore: .replace
+    /// By app and ``Override/Change/subject``.
+    package static let overrides = Table<NestedKey<String>, OverrideRecord>(
+        bucket: StoreBucket.overrides,
+        codec: .json
     )
     package static let rollouts = Table<RolloutStatusKey, DesiredApp>(
-        "rollouts",
         bucket: StoreBucket.rollouts,
-        codec: .json,
-        restore: .replace
+        codec: .json
     )
     /// Each app's state after the most recent command that was reported to a user as successful. Keyed by app name.
     package static let confirmed = Table<String, DesiredApp>(
-        "confirmed app states",
         bucket: StoreBucket.confirmed,
-        codec: .json,
-        restore: .replace
+        codec: .json
     )
     package static let placements = Table<ContainerID, ReplicaPlacement>(
-        "replica placements",
         bucket: StoreBucket.placements,
-        codec: .json,
-        restore: .replace
+        codec: .json
     )
     /// Recent revisions, by app, number and node.
     package static let history = Table<NestedKey<String>, Revision>(
-        "app history",
         bucket: StoreBucket.history,
         codec: .json,
         isCached: true,
-        restore: .replace,
         rebuild: .fromChosenBackup
     )
     /// By app, time, index and node.
     package static let removals = Table<NestedKey<String>, AppRemoval>(
-        "app removals",
         bucket: StoreBucket.removals,
-        codec: .json,
-        restore: .replace
+        codec: .json
     )
     /// Uploaded files, by app and upload. The digest is in the value, because it would confirm a guess of the content.
     package static let files = Table<NestedKey<String>, StoredFile>(
-        "app files",
         bucket: StoreBucket.files,
         codec: StoredFile.codec,
-        restore: .addMissing,
         rebuild: .fromChosenBackup
     )
 
@@ -120,11 +98,9 @@ package enum Tables {
 
     private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
         Table(
-            "secrets",
             bucket: StoreBucket.secrets,
             prefix: prefix,
             codec: codec,
-            restore: .addMissing,
             rebuild: .fromChosenBackup
         )
     }
@@ -133,18 +109,15 @@ package enum Tables {
 
     /// The images that were pushed to the cluster, by their full name and tag. Restored only together with their layers.
     package static let pushedImages = Table<String, PushedImage>(
-        "pushed images",
         bucket: StoreBucket.images,
         prefix: "pushed/",
         codec: .json
     )
     /// By `HOST[:PORT][/PATH]`.
     package static let registryLogins = Table<String, RegistryLogin>(
-        "registry credentials",
         bucket: StoreBucket.images,
         prefix: "logins/",
         codec: .json,
-        restore: .addMissing,
         rebuild: .fromChosenBackup
     )
 
@@ -175,14 +148,13 @@ package enum Tables {
     /// Recent job runs, by container and node. They survive `sctl node remove`, so that the job's next node knows when the
     /// schedule last ran.
     package static let jobRuns = Table<NestedKey<String>, JobRun>(
-        "job runs",
         bucket: StoreBucket.nodes,
         prefix: "jobs/",
         codec: .json
     )
 
     private static func nodeTable<Key, Value: Codable>(_ prefix: String, isCached: Bool = false) -> Table<Key, Value> {
-        Table("node status", bucket: StoreBucket.nodes, prefix: prefix, codec: .json, isCached: isCached, owner: .node)
+        Table(bucket: StoreBucket.nodes, prefix: prefix, codec: .json, isCached: isCached, owner: .node)
     }
 
     // MARK: Volumes
@@ -190,11 +162,9 @@ package enum Tables {
     /// Which node has the primary of each volume. Claims survive `sctl node remove` and a node reinstall, so that the
     /// cluster can tell when a volume's data is missing.
     package static let volumeClaims = Table<NestedKey<String>, VolumeClaim>(
-        "volume claims",
         bucket: StoreBucket.volumes,
         codec: .json,
-        isCached: true,
-        restore: .addMissing
+        isCached: true
     )
     package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/", isCached: true)
     package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/", isCached: true)
@@ -202,41 +172,24 @@ package enum Tables {
     package static let volumeDisks: Table<String, String> = nodeTable("disk/")
     /// The host paths that each app mounted before its latest command. The record outlives the app, as the data does.
     package static let hostPaths = Table<String, [HostPathUse]>(
-        "host paths",
         bucket: StoreBucket.nodes,
         prefix: "host-paths/",
-        codec: .json,
-        restore: .addMissing
+        codec: .json
     )
 
     // MARK: Network
-    // The formats of `subnets`, `routes` and `dnsRecords` must not change, because clients of the original Stellar read
-    // these tables through the Datastore service.
 
     /// The subnet that each node claims. Not restored, because a backup may come from a cluster with other nodes.
     package static let subnets = Table<String, IPv4Subnet>(
-        "subnets and routes",
         bucket: StoreBucket.network,
         prefix: "subnets.",
         codec: .text,
         owner: .node
     )
-    /// Routes that operators added, by destination.
-    package static let routes = Table<IPv4Subnet, AddedRoute>(
-        "subnets and routes",
-        bucket: StoreBucket.network,
-        prefix: "routes.",
-        codec: .route,
-        restore: .addMissing,
-        rebuild: .fromChosenBackup
-    )
     /// DNS records that users added, by name in lower case.
     package static let dnsRecords = Table<String, [Record]>(
-        "DNS records",
         bucket: StoreBucket.nameserver,
-        codec: TableCodec(encode: StoredRecords.encode, decode: StoredRecords.decode),
-        owner: .clients,
-        restore: .replace,
+        codec: .json,
         rebuild: .fromChosenBackup
     )
 
@@ -244,29 +197,23 @@ package enum Tables {
 
     /// Caddy's certificates and keys, by path in its storage. `SharedCertificates` encrypts them with the gossip key.
     package static let proxyFiles = Table<String, [UInt8]>(
-        "proxy certificates",
         bucket: StoreBucket.proxy,
         prefix: "files/",
-        codec: .bytes,
-        restore: .replace
+        codec: .bytes
     )
     /// A random value that changes whenever the CA for private host names is replaced.
     package static let proxyGeneration = Table<SingleKey, String>(
-        "proxy certificates",
         bucket: StoreBucket.proxy,
         prefix: "authority-generation",
         codec: .json,
-        restore: .replace,
         rebuild: .fromLatestBackup
     )
 
     /// The host name under which the proxies serve the dashboard.
     package static let dashboardHost = Table<SingleKey, String>(
-        "proxy settings",
         bucket: StoreBucket.proxy,
         prefix: "dashboard-host",
         codec: .json,
-        restore: .addMissing,
         rebuild: .fromChosenBackup
     )
 
@@ -275,7 +222,6 @@ package enum Tables {
     /// By name.
     package static let alertReceivers: Table<String, AlertReceiver> = alertTable(
         "receivers/",
-        restore: .addMissing,
         rebuild: .fromChosenBackup
     )
     /// The alerts that a receiver has been sent and that have not been resolved yet, by receiver and ``Alert/id``.
@@ -292,15 +238,16 @@ package enum Tables {
     package static let lowDiskSpace: Table<String, Int> = nodeTable("low-disk/")
     /// The replicas that keep crashing, by node. Nodes without any have no record.
     package static let crashLoops: Table<String, [String]> = nodeTable("crash-loops/")
+    /// By node, and then by app. An app is listed only while some node has errors for it.
+    package static let serverErrors: Table<String, [String: ServerErrors]> = nodeTable("server-errors/")
     /// By node, and then by `app.service`. Nodes without any kills have no record.
     package static let outOfMemoryKills: Table<String, [String: OutOfMemoryKills]> = nodeTable("oom-kills/")
 
     private static func alertTable<Key, Value: Codable>(
         _ prefix: String,
-        restore: TableLayout.Restore = .never,
         rebuild: TableLayout.Rebuild = .never
     ) -> Table<Key, Value> {
-        Table("alerts", bucket: StoreBucket.alerts, prefix: prefix, codec: .json, restore: restore, rebuild: rebuild)
+        Table(bucket: StoreBucket.alerts, prefix: prefix, codec: .json, rebuild: rebuild)
     }
 
     // MARK: Backups
@@ -324,14 +271,6 @@ package enum Tables {
     package static let volumeBackups: Table<VolumeID, VolumeBackup> = accessTable("backup-volume/", codec: .json)
     /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
     package static let generatedBackupPassword: Table<SingleKey, String> = accessTable("backup-password", codec: .json)
-
-    /// The keys that nodes have encrypted a `Datastore.Backup` with, by fingerprint, so that any node can restore it.
-    package static let backupKeys = Table<String, [UInt8]>(
-        "backup keys",
-        bucket: StoreBucket.store,
-        prefix: "backup-key/",
-        codec: .bytes
-    )
 
     package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = accessTable(
         "backup-rebuild",
@@ -382,8 +321,7 @@ package enum Tables {
         rebuild: .fromLatestBackup
     )
 
-    /// Declares a table of access control records. `Datastore.Restore` skips these tables, because it would bring back
-    /// credentials that were revoked after the backup was made.
+    /// Declares a table of access control records.
     private static func accessTable<Key, Value>(
         _ prefix: String,
         codec: TableCodec<Value>,
@@ -391,27 +329,11 @@ package enum Tables {
         rebuild: TableLayout.Rebuild = .never
     ) -> Table<Key, Value> {
         Table(
-            "access records",
             bucket: StoreBucket.access,
             prefix: prefix,
             codec: codec,
             isCached: isCached,
             rebuild: rebuild
         )
-    }
-}
-
-extension TableCodec where Value == AddedRoute {
-    /// Stores a route as the text `<destination CIDR>:<target address>`.
-    fileprivate static var route: Self {
-        Self {
-            Array("\($0.destination):\($0.target)".utf8)
-        } decode: { bytes in
-            let parts = String(decoding: bytes, as: UTF8.self).split(separator: ":").map(String.init)
-            guard parts.count == 2, let destination = IPv4Subnet(parts[0]), let target = IPv4Address(parts[1]) else {
-                return nil
-            }
-            return AddedRoute(destination: destination, target: target)
-        }
     }
 }

@@ -79,7 +79,7 @@ package struct VolumeReport: Sendable {
         case .ready: return nil
         case .deleted:
             guard let target = claims.lazy.compactMap(\.renamedTo).first else {
-                let undelete = "If it is still in the trash, bring it back: sctl volumes undelete \(volume)"
+                let undelete = "If it is still in the trash, bring it back: \(Remedy("volumes", "undelete", volume))"
                 return "volume \(volume) was deleted. " + choices(undelete, now: now)
             }
             return "volume \(volume) was renamed to \(target). Use the new name in the app file"
@@ -89,10 +89,13 @@ package struct VolumeReport: Sendable {
         case .conflict:
             let nodes = claims.filter(\.hasData).compactMap(\.node).sorted().joined(separator: " and ")
             return "volume \(volume) has different data on \(nodes), because both used it during a network partition. "
-                + "\(sizeHint). Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
+                + "\(sizeHint). Choose one (the other is kept): \(Remedy("volumes", "promote", volume, "--node", "NODE"))"
         case .unreachable where isOnForgottenNode:
             return "volume \(volume) is on \(node), which was removed from the cluster. "
-                + choices("If you have an exported archive: sctl volumes import \(volume) --node NODE", now: now)
+                + choices(
+                    "If you have an exported archive: \(Remedy("volumes", "import", volume, "--node", "NODE"))",
+                    now: now
+                )
         case .unreachable:
             return "volume \(volume) is on \(node), which is unreachable. " + choices("Wait for \(node)", now: now)
         case .missing:
@@ -103,7 +106,7 @@ package struct VolumeReport: Sendable {
 
     private func choices(_ first: String, now: Int64) -> String {
         let promotions = others.map { holder in
-            "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node)"
+            "Or use \(Self.describe(holder, now: now)): \(Remedy("volumes", "promote", volume, "--node", holder.node))"
         }
         let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
         // The data of an unreachable node is probably intact, so do not suggest starting without it.
@@ -113,14 +116,16 @@ package struct VolumeReport: Sendable {
             ?? (mayReturn ? "If the data is lost for good and you have backups" : "If you have backups")
         // A dump is restored only with its app.
         let subject = backup?.isDump == true ? volume.app : volume.description
-        var lastResorts = ["\(restore): sctl backups restore \(subject)"]
-        if !mayReturn { lastResorts.append("Or start with an empty volume: sctl volumes reset \(volume)") }
+        var lastResorts = ["\(restore): \(Remedy("backups", "restore", subject))"]
+        if !mayReturn { lastResorts.append("Or start with an empty volume: \(Remedy("volumes", "reset", volume))") }
         return ([first] + promotions + hint + lastResorts)
             .joined(separator: ". ")
     }
 
     /// Advice to show wherever diverged data is offered. Such data can be anything from empty to the only complete copy.
-    package var sizeHint: String { "To see how much data each node has: sctl volumes list --size \(volume)" }
+    package var sizeHint: String {
+        "To see how much data each node has: \(Remedy("volumes", "list", "--size", volume))"
+    }
 
     /// Describes a node's copy or diverged data to the user, such as `the copy on ctr-01 (5 minutes old)`.
     package static func describe(_ holder: NodeVolume, now: Int64) -> String {
@@ -144,8 +149,8 @@ package struct VolumeReport: Sendable {
             let effect = standby == nil ? "" : rule
             return "\(holder.node) has diverged data for volume \(volume)\(origin), "
                 + "which may contain writes that the primary lacks. \(effect)"
-                + "\(sizeHint). To save the diverged data: sctl volumes export \(volume) --node \(holder.node). "
-                + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
+                + "\(sizeHint). To save the diverged data: \(Remedy("volumes", "export", volume, "--node", holder.node)). "
+                + "To delete it: \(Remedy("volumes", "delete", volume, "--node", holder.node))"
         }
         return warnings + [standbyWarning(standby, now: now)].compactMap(\.self)
     }

@@ -10,7 +10,7 @@ package struct VolumeRequest: StoredValue {
         /// Moves the node's data of the volumes to the node's trash. If that data is the primary, the volume itself is
         /// deleted.
         case delete
-        /// Permanently deletes the volumes' data in the node's trash. Nodes of version 0.4.0 reject it as invalid.
+        /// Permanently deletes the volumes' data in the node's trash.
         case purge
         case rename(to: VolumeID)
         /// Makes the node's copy or diverged data the volume's primary.

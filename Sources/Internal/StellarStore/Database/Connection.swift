@@ -188,7 +188,7 @@ package final class Connection {
         switch code & 0xff {
         case SQLITE_CORRUPT, SQLITE_NOTADB: return StorageError(.corrupt, reason)
         case SQLITE_FULL:
-            let advice = "to see what uses it: sctl cluster health --disk"
+            let advice = "to see what uses it: `sctl cluster health --disk`"  // why: this module has no `Remedy`
             return StorageError(.full, "cannot write \(path): no space left on the disk; \(advice)")
         default: return StorageError(.statement, "\(path): \(reason), in: \(sql)")
         }

@@ -4,8 +4,8 @@ import Glibc
 package struct Schema: Sendable {
     /// The only file format that this version reads and writes, stored as `PRAGMA user_version`.
     ///
-    /// Formats 1 to 5 belong to development versions and are not converted.
-    package static let format: Int64 = 6
+    /// It stands for the whole data directory. Version 0.6 has format 7, and lower formats are not converted.
+    package static let format: Int64 = 7
 
     /// The statements that create the tables.
     private let tables: [String]
@@ -38,14 +38,13 @@ package struct Schema: Sendable {
         guard found >= format else {
             throw StorageError(
                 .olderSchema,
-                "\(path) was written by an earlier version, and this version cannot read it"
+                "\(path) was written by an earlier version of Stellar (database format \(found); this version needs \(format))"
             )
         }
         guard found == format else {
             throw StorageError(
                 .newerSchema,
-                "\(path) has format \(found), but this version only reads formats up to \(format); "
-                    + "reinstall the newer version"
+                "\(path) was written by a newer version of Stellar (database format \(found); this version needs \(format))"
             )
         }
     }

@@ -2,10 +2,10 @@ import Glibc
 import StellarSystem
 import SystemPackage
 
-/// The AES-256 keys that encrypt one database and its backups.
+/// The AES-256 keys that encrypt one database.
 ///
 /// They are kept in a file beside the database, one per line in hexadecimal. The first key encrypts. The others are
-/// earlier keys, which still decrypt older backups and the rows of an interrupted rotation.
+/// earlier keys, which still decrypt the rows of an interrupted rotation.
 package struct StorageKeys: Sendable {
     private static let keyLength = 32
 

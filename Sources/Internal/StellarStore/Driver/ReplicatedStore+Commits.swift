@@ -64,7 +64,7 @@ extension ReplicatedStore {
         case .quarantined(let writes):
             for write in writes {
                 logger.warning(
-                    "quarantined a write; accept or drop it with sctl cluster quarantine",
+                    "quarantined a write; accept or drop it with sctl cluster quarantine",  // why: only for the log
                     metadata: [
                         "bucket": "\(write.entry.key.bucket)", "key": "\(write.entry.key.key)",
                         "origin": "\(write.entry.origin)", "reason": "\(write.reason.rawValue)",

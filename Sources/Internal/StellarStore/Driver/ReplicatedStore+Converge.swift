@@ -21,7 +21,7 @@ extension ReplicatedStore {
         guard let peers = state.withLock({ $0.peers }) else { return [] }
         let deadline = clock.now + limit
         var reported: [String: StoreStamp] = [:]
-        var failures: [String: String] = [:]
+        var silent: Set<String> = []
         while true {
             let others = await peers.others().filter { $0.state != .left }
             reported.merge(seen()) { max($0, $1) }
@@ -29,7 +29,12 @@ extension ReplicatedStore {
                 let name = peer.name
                 return StoreConvergence(
                     node: name,
-                    state: Self.state(of: peer, reported: reported[name], wanted: stamp, failure: failures[name])
+                    state: Self.state(
+                        of: peer,
+                        reported: reported[name],
+                        wanted: stamp,
+                        isSilent: silent.contains(name)
+                    )
                 )
             }
             let laggards = found.filter { $0.state.isWorthWaiting }.map(\.node)
@@ -43,8 +48,10 @@ extension ReplicatedStore {
             )
             for (name, response) in responses {
                 switch response {
-                case .success(let stamp): (reported[name], failures[name]) = (max(reported[name] ?? .zero, stamp), nil)
-                case .failure(let error): failures[name] = error.message
+                case .success(let stamp):
+                    reported[name] = max(reported[name] ?? .zero, stamp)
+                    silent.remove(name)
+                case .failure: silent.insert(name)
                 }
             }
         }
@@ -54,11 +61,11 @@ extension ReplicatedStore {
         of peer: StorePeer,
         reported: StoreStamp?,
         wanted: StoreStamp,
-        failure: String?
+        isSilent: Bool
     ) -> StoreConvergence.State {
         if let reported, reported >= wanted { return .reached }
         if peer.state == .dead { return .dead }
-        return failure.map { .unreachable($0) } ?? .behind(reported)
+        return isSilent ? .unreachable : .behind
     }
 
     /// Waits for any node to acknowledge writes.

@@ -5,29 +5,18 @@ import Synchronization
 /// Connects the store to the network: membership events, gossip messages and exchanges.
 extension ReplicatedStore {
     /// Keeps this node's store in sync with the other nodes until cancelled. Run it alongside ``run()``.
-    ///
-    /// - Parameter trust: The messages to accept. With ``StoreTrust/nobody``, nothing is synced.
-    package func synchronize(gossip: any StoreGossip, peers: any StoreTransport, trust: StoreTrust = .gossip) async {
-        // An alarm without a deadline waits until the task is cancelled.
-        guard trust != .nobody else { return await Alarm().wait() }
+    package func synchronize(gossip: any StoreGossip, peers: any StoreTransport) async {
         await withDiscardingTaskGroup { group in
             group.addTask {
-                await gossip.listen { news in
-                    if case .message(let bytes) = news, !trust.accepts(bytes) { return }
-                    self.receive(news)
-                }
+                await gossip.listen { self.receive($0) }
                 // After leaving the cluster, this node gets no more membership events.
                 for name in self.state.withLock({ $0.alive }) { self.receive(.lost(name)) }
             }
             group.addTask {
                 for await effect in self.outgoing {
                     switch effect {
-                    case .broadcast(let bytes, let subject):
-                        guard let allowed = trust.outgoing(bytes, about: subject, from: self.node) else { continue }
-                        await gossip.broadcast(allowed.message, about: allowed.subject)
-                    case .send(let bytes, let name):
-                        guard let allowed = trust.outgoing(bytes, about: name, from: self.node) else { continue }
-                        await gossip.send(allowed.message, to: name)
+                    case .broadcast(let bytes, let subject): await gossip.broadcast(bytes, about: subject)
+                    case .send(let bytes, let name): await gossip.send(bytes, to: name)
                     default: break
                     }
                 }

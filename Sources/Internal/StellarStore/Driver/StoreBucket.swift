@@ -1,12 +1,10 @@
-/// The bucket names. The app, network and nameserver buckets have the same names as in the original Stellar.
+/// The bucket names.
 package enum StoreBucket {
     package static let apps = "stellar.v1.services.application"
     /// The nodes of replicas that moved outside of a command or rollout.
     package static let placements = "stellar.v1.placements"
-    /// The states of apps after commands that may have missed a deploy.
-    package static let amendments = "stellar.v1.amendments"
-    /// Operator choices: replica counts, stopped and removed services, and secret versions.
-    package static let choices = "stellar.v1.choices"
+    /// What operators have decided about single services and secrets.
+    package static let overrides = "stellar.v1.overrides"
     /// Deletions of apps that a concurrent deploy may override.
     package static let removals = "stellar.v1.removals"
     /// The status of rollouts.

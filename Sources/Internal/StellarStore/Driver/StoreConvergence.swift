@@ -3,12 +3,12 @@ package struct StoreConvergence: Sendable, Hashable {
     package enum State: Sendable, Hashable {
         /// The node has all writes up to the requested stamp.
         case reached
-        /// The node has the writes only up to this stamp; nil if it has not reported any.
-        case behind(StoreStamp?)
+        /// The node has not reported all of the writes yet.
+        case behind
         /// The node is down, and will get the writes when it comes back.
         case dead
         /// Gossip reports the node as alive, but it does not respond.
-        case unreachable(String)
+        case unreachable
     }
 
     package var node: String

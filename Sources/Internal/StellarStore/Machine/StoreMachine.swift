@@ -188,7 +188,7 @@ package struct StoreMachine: Sendable {
         invariant(zip(alive, alive.dropFirst()).allSatisfy { $0 < $1 }, "live nodes are in order, each once")
         // A node that is new to the store becomes a member with its first exchange, or its first write.
         if members[node]?.lostSince != nil {
-            effects.append(.store(.members([StoreMember(name: node, lostSince: nil)])))
+            effects.append(.store(.members([record(of: node, now: now)])))
         }
         let soon = Duration.nanoseconds(
             Int64.random(in: 0...max(configuration.probeAfterChange.wholeNanoseconds, 0), using: &random)
@@ -215,7 +215,7 @@ package struct StoreMachine: Sendable {
         if probeTarget == node { probeTarget = nil }
         clocks.remove(node)
         guard members[node] != nil else { return }
-        effects.append(.store(.members([StoreMember(name: node, lostSince: ran(now: now))])))
+        effects.append(.store(.members([record(of: node, now: now)])))
     }
 
     /// Returns the record that a member should have now.

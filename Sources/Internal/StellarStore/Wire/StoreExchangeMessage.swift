@@ -2,12 +2,12 @@
 ///
 /// | byte | message | contents |
 /// |---|---|---|
-/// | `05` | hello | node, 1 for a full exchange, vector, purged, members |
+/// | `06` | hello | node, 1 for a full exchange, vector, purged, members |
 /// | `02` | entries | entries |
 /// | `03` | end | the merged digest from the caller; 0 from the called node |
 /// | `04` | done | the merged digest |
 ///
-/// Development versions used `01` for hello and stored other records, so an exchange with them fails at its first message.
+/// Versions before 0.6 used other bytes for hello and stored other records, so an exchange with them fails at its first message.
 enum StoreExchangeMessage: Sendable, Hashable {
     case hello(Hello)
     case entries([StoreEntry])
@@ -29,7 +29,7 @@ enum StoreExchangeMessage: Sendable, Hashable {
         var writer = StoreWriter()
         switch self {
         case .hello(let hello):
-            writer.byte(5)
+            writer.byte(6)
             writer.text(hello.node)
             writer.byte(hello.isFull ? 1 : 0)
             writer.vector(hello.vector)
@@ -54,7 +54,7 @@ enum StoreExchangeMessage: Sendable, Hashable {
         var reader = StoreReader(ArraySlice(bytes))
         let type = try reader.byte()
         switch type {
-        case 5:
+        case 6:
             let node = try reader.nodeName()
             let isFull = try reader.byte()
             guard isFull < 2 else { throw .outOfRange }

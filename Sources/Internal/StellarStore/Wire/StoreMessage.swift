@@ -2,13 +2,13 @@
 ///
 /// | byte | message | contents |
 /// |---|---|---|
-/// | `b1` | fresh | origin, previous, upTo, entries |
-/// | `b2` | learnt | entries |
-/// | `b3` | notice | holder, a vector |
-/// | `b4` | probe | node, digests of the vector, live entries and tombstones, tombstone floor, clock |
-/// | `b5` | seen | node, life, number, acknowledged stamp of the receiver, the sender's last stamp, clock |
+/// | `c1` | fresh | origin, previous, upTo, entries |
+/// | `c2` | learnt | entries |
+/// | `c3` | notice | holder, a vector |
+/// | `c4` | probe | node, digests of the vector, live entries and tombstones, tombstone floor, clock |
+/// | `c5` | seen | node, life, number, acknowledged stamp of the receiver, the sender's last stamp, clock |
 ///
-/// Development versions used `a1` to `a5` and stored other records, so each side ignores the other's messages.
+/// Versions before 0.6 used lower bytes and stored other records, so each side ignores the other's messages.
 package enum StoreMessage: Sendable, Hashable {
     /// Broadcast: all writes of an origin since `previous`.
     case fresh(StoreRun)
@@ -68,11 +68,11 @@ package struct StoreSeen: Sendable, Hashable {
 
 extension StoreMessage {
     private enum Kind: UInt8 {
-        case fresh = 0xB1
-        case learnt = 0xB2
-        case notice = 0xB3
-        case probe = 0xB4
-        case seen = 0xB5
+        case fresh = 0xC1
+        case learnt = 0xC2
+        case notice = 0xC3
+        case probe = 0xC4
+        case seen = 0xC5
     }
 
     package func encoded() -> [UInt8] {

@@ -75,8 +75,9 @@ struct VolumeDisk: Sendable {
         }
         let volumes = Set(items.map(\.status.volume))
         guard let first = volumes.first else { return "" }
-        return ". The node's trash has data (see: sctl volumes list --trash). To delete it permanently: "
-            + "sctl volumes delete \(volumes.count == 1 ? first.description : "VOLUME") --purge --trash-only"
+        return
+            ". The node's trash has data (see: \(Remedy("volumes", "list", "--trash", "--all-apps"))). To delete it permanently: "
+            + "\(Remedy("volumes", "delete", volumes.count == 1 ? first.description : "VOLUME", "--purge", "--trash-only"))"
     }
 
     func isLowOnSpace() -> Bool {

@@ -110,7 +110,7 @@ extension VolumeFolders: VolumeMounter {
         guard !volume.subpath.hasSlash, lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
             throw StellarError(
                 .failedPrecondition,
-                "volume \(volume.name) has no file \(volume.subpath); to upload it, run sctl deploy"
+                "volume \(volume.name) has no file \(volume.subpath); to upload it, run \(Remedy("deploy"))"
             )
         }
     }

@@ -109,7 +109,7 @@ struct FileList {
             throw StellarError(
                 .failedPrecondition,
                 "this node has too little memory to copy more than \(count) files; "
-                    + "use sctl volumes export and sctl volumes import instead"
+                    + "use \(Remedy("volumes", "export")) and \(Remedy("volumes", "import")) instead"
             )
         }
     }

@@ -88,6 +88,7 @@ services:
     configs: [{source: probe, target: /probe.sh}, inline, {source: inline, target: /owned, uid: "4000", mode: 0400}]
 
   pair:
+    expose: [8000]
     <<: *probe
     scale: 2
     deploy: {resources: {limits: {memory: 32m, cpus: "1", pids: 100}}}

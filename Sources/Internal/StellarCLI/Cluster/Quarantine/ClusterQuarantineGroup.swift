@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import SwiftProtobuf
 
 struct ClusterQuarantineGroup: AsyncParsableCommand {

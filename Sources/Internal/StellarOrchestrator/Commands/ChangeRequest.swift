@@ -1,0 +1,31 @@
+package import StellarCore
+package import StellarState
+
+/// A command, with its options.
+package struct ChangeRequest: Sendable {
+    package var command: AppCommand
+    package let requester: Requester
+    /// The content of the spec's files, by digest. Content that the app already has may be left out.
+    package var files: [String: [UInt8]] = [:]
+    /// The values of secrets that a deploy uploads. A dry run uses only their names.
+    package var secrets = SecretInput()
+    /// Which image tags a deploy looks up again.
+    package var pulls = ImagePulls()
+    /// Lets a replica start on a new volume although an existing one is no longer used.
+    package var allowsEmptyVolumes = false
+    /// Lets a rollback start an earlier release on data that may have been migrated.
+    package var allowsMigratedData = false
+    /// Refuses the command unless the app is at this version; 0 if it must not exist.
+    package var expectedVersion: Int?
+    /// Whether a deploy backs up the app first; nil does so if a new image may migrate its data.
+    package var backsUp: Bool?
+    /// The source of a deploy, for the history.
+    package var commit: GitCommit?
+    /// Whether new replicas must keep running for a while even without a rollout.
+    package var watchesStartup = false
+
+    package init(_ command: AppCommand, by requester: Requester) {
+        self.command = command
+        self.requester = requester
+    }
+}

@@ -1,0 +1,132 @@
+package import StellarCore
+
+/// The move of an app to its release: the replicas that still run an older one, and the services that must wait.
+///
+///     starting, restoring ─────────────────────┐
+///     updating ───────────▶ rollingBack ───────┼─▶ stopping
+///         └────────────────────────────────────┘
+///
+/// Each arrow is a failure. Every phase ends by itself, and none leads back.
+package struct Rollout: Sendable, Hashable, Codable {
+    package enum Phase: Sendable, Hashable, Codable {
+        /// The app's first deploy, which has nothing to go back to.
+        case starting
+        /// The services start on restored data, so there is no way back either.
+        case restoring
+        /// A deploy or a requested rollback, which can still return to the first of ``Rollout/former``.
+        case updating(Update)
+        case rollingBack(DeployFailure)
+        /// The services that had begun their update finish it. Those in `failed` do not change their version again.
+        case stopping(DeployFailure, failed: Set<String>)
+
+        package var failure: DeployFailure? {
+            switch self {
+            case .starting, .restoring, .updating: nil
+            case .rollingBack(let failure), .stopping(let failure, _): failure
+            }
+        }
+    }
+
+    package struct Update: Sendable, Hashable, Codable {
+        /// Whether the command is `sctl rollback`.
+        @OmittedIfEmpty package var isRollback = false
+        /// Whether the services, networks and aliases that only ``Rollout/former`` has are gone.
+        @OmittedIfEmpty package var isRetired = false
+        /// The services with the restart policy `on-failure` that ran steadily before the deploy. A new version of one fails
+        /// if it exits, even with status 0.
+        @OmittedIfEmpty package var longRunning: Set<String> = []
+
+        package init(isRollback: Bool = false) { self.isRollback = isRollback }
+    }
+
+    /// An older release, and the replicas that still run it.
+    package struct Source: Sendable, Hashable, Codable {
+        package var release: Release
+        package var slots: Set<ContainerID>
+
+        package init(_ release: Release, slots: Set<ContainerID> = []) {
+            self.release = release
+            self.slots = slots
+        }
+    }
+
+    /// The progress of a service that is waiting for its dependencies or its ``Service/deployRuns``. Until the stage ends, none
+    /// of the service's replicas start or change.
+    package struct Stage: Sendable, Hashable, Codable {
+        /// Whether the service has no replicas yet.
+        package var isNew: Bool
+        /// The indexes of the service's ``Service/deployRuns`` that have not succeeded yet.
+        package var steps: [Int]
+        /// The request to run the first of ``steps``; nil while the service waits for its dependencies.
+        package var run: Run?
+
+        package init(isNew: Bool, steps: [Int]) {
+            self.isNew = isNew
+            self.steps = steps
+        }
+    }
+
+    /// Asks a node for a ``JobRun``.
+    package struct Run: Sendable, Hashable, Codable {
+        /// Identifies the request, so that it runs only once even if another node takes over the rollout.
+        package var id: String
+        /// The replica whose volumes the run mounts.
+        package var replica: ContainerID
+        package var node: String
+
+        package init(id: String, replica: ContainerID, node: String) {
+            self.id = id
+            self.replica = replica
+            self.node = node
+        }
+    }
+
+    package var phase: Phase
+    /// The releases being replaced. A rollback returns to the first one, even if no replica runs it any more.
+    package var former: [Source]
+    /// The services that are waiting, by name.
+    @OmittedIfEmpty package var stages: [String: Stage] = [:]
+    /// The new replicas that get no visitors beside the old ones, because they have yet to answer on their URLs and ports.
+    @OmittedIfEmpty package var untested: Set<ContainerID> = []
+    /// The URLs and published ports that did not work before the deploy. They do not count against it.
+    @OmittedIfEmpty package var failingRoutes: Set<String> = []
+
+    package init(_ phase: Phase, former: [Source] = []) {
+        self.phase = phase
+        self.former = former
+    }
+
+    /// The data of the phase `updating`; nil in the others.
+    package var update: Update? { if case .updating(let update) = phase { update } else { nil } }
+
+    /// Whether the app had no working release before this rollout.
+    package var isFirstStart: Bool { phase == .starting || phase == .restoring }
+
+    /// The release that the app had before the command.
+    package var base: Release? { isFirstStart ? nil : former.first?.release }
+
+    /// The replicas that have not been updated yet.
+    package var slots: Set<ContainerID> { former.reduce(into: []) { $0.formUnion($1.slots) } }
+
+    /// The spec of each replica that has not been updated yet.
+    package var services: [ContainerID: Service] {
+        var services: [ContainerID: Service] = [:]
+        for source in former where !source.slots.isEmpty {
+            let pinned = source.release.pinned
+            for slot in source.slots {
+                services[slot] = source.release.upgradedReplicas[slot] ?? pinned.service(named: slot.service)
+            }
+        }
+        return services
+    }
+
+    /// Whether a service has replicas left to update.
+    package func isChanging(_ service: String) -> Bool {
+        former.contains { $0.slots.contains { $0.service == service } }
+    }
+
+    /// Removes replicas from the old releases, because the rollout has updated or deleted them.
+    package mutating func release(_ slots: some Sequence<ContainerID>) {
+        for index in former.indices { former[index].slots.subtract(slots) }
+    }
+}

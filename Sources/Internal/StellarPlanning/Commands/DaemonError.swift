@@ -1,0 +1,17 @@
+package import StellarCore
+
+/// An error that has details beyond the code and message of a `StellarError`.
+package protocol DaemonError: Error, CustomStringConvertible {
+    var code: StellarError.Code { get }
+    /// One line for the user: what failed, why, and how to fix it.
+    var message: String { get }
+    /// The problems that the message describes.
+    var problems: [String] { get }
+}
+
+extension DaemonError {
+    package var description: String { message }
+    package var problems: [String] { [message] }
+}
+
+extension StellarError: DaemonError {}

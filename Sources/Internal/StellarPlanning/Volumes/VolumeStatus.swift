@@ -1,0 +1,108 @@
+package import StellarCore
+
+/// Describes the data that one node has of a volume. It is stored on disk beside the data, and the node publishes it in the
+/// store. Times are in seconds since 1970.
+package struct VolumeStatus: StoredValue {
+    package enum Role: String, Sendable, Hashable, Codable {
+        /// The authoritative data, which replicas may use as long as its claim is not superseded.
+        case primary
+        /// An earlier state of the primary. A newer copy may replace it.
+        case copy
+        /// The data may contain writes that the primary lacks. Only an operator can replace or delete it, except as
+        /// described in ``VolumeClaim/passedOver(_:)``.
+        case diverged
+    }
+
+    /// Records whether a new image has written to the volume.
+    package struct Upgrade: Sendable, Hashable, Codable {
+        /// When the image first started, in milliseconds since 1970.
+        package var since: Int64
+        /// nil until the node has looked.
+        package var hasWritten: Bool?
+
+        package init(since: Int64) { self.since = since }
+    }
+
+    /// The claim under which the data was last written.
+    package var claim: VolumeClaim
+    package var role: Role
+    /// When the volume was created.
+    package var createdAt: Int64
+    /// For a copy or diverged data: the time up to which it contains the volume's writes. nil for a primary, and if it is unknown.
+    package var updatedAt: Int64?
+    /// For a copy: the ``VolumeTransfer/token`` of the transfer that wrote it.
+    package var snapshot: String?
+    /// Counts the copies made from the primary. If the primary's disk is restored from an old disk image, its number is
+    /// lower than that of the copies, and the primary must not overwrite them.
+    package var sequence: UInt64 = 0
+    /// For a copy: its size in bytes.
+    package var size: UInt64?
+    /// The claims that transfer this node's primaries to another node in a move. They are saved on disk here before they are
+    /// published, so that this node does not use the data as a primary again after a crash.
+    package var handover: [VolumeClaim] = []
+    /// Whether a service that requires the admin role has used the volume. The flag remains set after the app is deleted.
+    package var needsAdmin = false
+    /// Whether no container had written to a seeded volume when it was last inspected; nil if it never was.
+    package var isUnchanged: Bool?
+    /// The upgrades of the last deploy, by the images that a rollback would return to.
+    @OmittedIfEmpty package var upgrades: [String: Upgrade] = [:]
+    /// For a primary: how long its containers were last frozen for a copy or a backup.
+    package var lastFreezeMilliseconds: UInt32?
+    /// If this data came back from the trash: the claim that it had before, by which the undo of a restore finds it.
+    package var recovered: VolumeClaim?
+
+    package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
+        self.claim = claim
+        self.role = role
+        self.createdAt = createdAt
+    }
+
+    package var volume: VolumeID { claim.volume }
+
+    /// Whether this is the data that `claim` names as the primary: either already the primary, or the copy that a move hands
+    /// over to.
+    package func fulfils(_ claim: VolumeClaim) -> Bool {
+        switch role {
+        case .primary: self.claim == claim
+        case .copy: snapshot != nil && claim.node.map { self.claim.next(on: $0, snapshot: snapshot) } == claim
+        case .diverged: false
+        }
+    }
+}
+
+/// Volume data in a node's trash, after it was replaced, moved away or deleted. It can be restored until ``retention``
+/// expires.
+package struct TrashedVolume: StoredValue {
+    package enum Reason: String, Sendable, Hashable, Codable {
+        case deleted, replaced, moved
+    }
+
+    /// How long data stays in the trash, unless the disk is nearly full.
+    package static let retention = Duration.seconds(86_400)
+
+    /// The id of this trash item: 16 hexadecimal digits.
+    package var id: String
+    package var status: VolumeStatus
+    package var reason: Reason
+    /// When the data was moved to the trash, in seconds since 1970.
+    package var time: Int64
+
+    package init(id: String, status: VolumeStatus, reason: Reason, time: Int64) {
+        self.id = id
+        self.status = status
+        self.reason = reason
+        self.time = time
+    }
+
+    /// Whether the data was the volume's primary until it was deleted, replaced or moved away.
+    package var wasPrimary: Bool { status.role == .primary || !status.handover.isEmpty }
+
+    /// Orders the items of one volume by their data. The time in the trash says little, because a delete trashes all copies.
+    package func hasOlderData(than other: TrashedVolume) -> Bool {
+        func rank(_ item: TrashedVolume) -> (UInt32, UInt32, Int, UInt64, Int64) {
+            let status = item.status
+            return (status.claim.epoch, status.claim.generation, item.wasPrimary ? 1 : 0, status.sequence, item.time)
+        }
+        return rank(self) < rank(other)
+    }
+}

@@ -1,0 +1,5 @@
+package import StellarStore
+
+extension AppVersion.Write {
+    package init(_ entry: StoreEntry) { self.init(stamp: entry.stamp, origin: entry.origin) }
+}

@@ -1,0 +1,2 @@
+// Everything that reads the store also uses the model.
+@_exported public import StellarPlanning

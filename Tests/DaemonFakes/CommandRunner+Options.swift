@@ -1,0 +1,25 @@
+import StellarAPI
+import StellarCore
+
+@testable import StellarOrchestrator
+@testable import StellarState
+
+extension CommandRunner {
+    /// Runs a command with some of the options of a ``ChangeRequest``.
+    @discardableResult
+    func run(
+        _ command: AppCommand,
+        files: [String: [UInt8]] = [:],
+        secrets: SecretInput = SecretInput(),
+        backsUp: Bool? = nil,
+        commit: GitCommit? = nil,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write? {
+        var request = ChangeRequest(command, by: Requester(role: .admin))
+        request.files = files
+        request.secrets = secrets
+        request.backsUp = backsUp
+        request.commit = commit
+        return try await run(request, progress)
+    }
+}

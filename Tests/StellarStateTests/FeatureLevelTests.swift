@@ -1,0 +1,34 @@
+import StellarCore
+import StellarTestKit
+import Testing
+
+@testable import StellarState
+
+struct FeatureLevelTests {
+    private let next = FeatureLevel.Setting(name: "backup_exclude", level: FeatureLevel.current + 1) {
+        !$0.backupExclusions.isEmpty
+    }
+
+    private func objection(to settings: String, levels: [UInt32]) throws -> String? {
+        let members = try levels.enumerated().map { index, level -> ClusterMember in
+            var announcement = NodeAnnouncement(address: "10.0.0.1:9000")
+            announcement.featureLevel = level
+            return ClusterMember(name: "n\(index)", address: "", metadata: try announcement.metadata().bytes)
+        }
+        let nodes = NodeView.all(members, own: Node(id: "own", address: "10.0.0.1:9000")).filter { !$0.isSelf }
+        let app = try AppFile.parse(#"{"name": "shop", "services": [{"name": "web", "image": "i", \#(settings)}]}"#)
+        return FeatureLevel.objection(to: app, among: nodes, settings: [next])
+    }
+
+    @Test func aNewSettingNeedsAllNodesToReadIt() throws {
+        let setting = #""backup_exclude": ["/cache"]"#
+        let mixed = try objection(to: setting, levels: [next.level, FeatureLevel.current])
+        #expect(mixed?.hasPrefix("shop.web uses backup_exclude, but the version of Stellar on n1 is too old") == true)
+        try expectNil(objection(to: setting, levels: [next.level, next.level]))
+        try expectNil(objection(to: #""replicas": 2"#, levels: [next.level, FeatureLevel.current]))
+    }
+
+    @Test func thisVersionCanReadEverySetting() {
+        #expect(FeatureLevel.settings.allSatisfy { $0.level <= FeatureLevel.current })
+    }
+}
