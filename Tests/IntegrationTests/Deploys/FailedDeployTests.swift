@@ -8,19 +8,8 @@ import Testing
     .timeLimit(.minutes(15))
 )
 struct FailedDeployTests {
-    /// Runs `body` on one node, with the name of a busybox image.
-    private func withNode(
-        _ body: @escaping @Sendable (StellarCluster, StellarCluster.Node, _ busybox: String) async throws -> Void
-    ) async throws {
-        try await StellarCluster.with(1, containerd: .shared) { cluster in
-            let busybox = try await cluster.push("busybox", .busybox())
-            try await cluster.nodes[0].start()
-            try await body(cluster, cluster.nodes[0], busybox)
-        }
-    }
-
     @Test func aVersionThatAnswers500GetsNoVisitorAndStaysRolledBack() async throws {
-        try await withNode { cluster, node, _ in
+        try await StellarCluster.withBusybox { cluster, node, _ in
             for (version, status) in [(1, "200 OK"), (2, "500 Error"), (3, "200 OK")] {
                 // The web service starts more slowly than its worker.
                 let script = #"""
@@ -79,7 +68,7 @@ struct FailedDeployTests {
     }
 
     @Test func aMigratedServiceKeepsServingAfterItsHelperHasFailed() async throws {
-        try await withNode { cluster, node, busybox in
+        try await StellarCluster.withBusybox { cluster, node, busybox in
             func deploy(_ version: Int, helper: String) async throws {
                 let script = """
                     echo \(version) >>/data/starts
@@ -109,7 +98,7 @@ struct FailedDeployTests {
     }
 
     @Test func aRemovedServiceDoesNotReturnWithARollback() async throws {
-        try await withNode { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             func service(_ name: String, page: String, then command: String = "exec httpd -f -h /tmp") -> String {
                 """
                 \(name): {image: "\(busybox)", command: "sh -c 'echo \(page) >/tmp/index.html; \(command)'", \
@@ -136,7 +125,7 @@ struct FailedDeployTests {
     }
 
     @Test func aCountThatADeployStatesReplacesAnEarlierScale() async throws {
-        try await withNode { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(
                 """
                 services:

@@ -10,21 +10,8 @@ import Testing
 struct OrdinaryAppTests {
     private static let visit = "curl -s -m 60 -H Host:site.test"
 
-    /// Runs `body` on the first node of a cluster, with the name of a busybox image.
-    private func withNodes(
-        _ count: Int = 1,
-        _ body: @escaping @Sendable (StellarCluster, StellarCluster.Node, _ busybox: String) async throws -> Void
-    ) async throws {
-        try await StellarCluster.with(count, containerd: .shared) { cluster in
-            let busybox = try await cluster.push("busybox", .busybox())
-            try await cluster.form()
-            try await cluster.haveRoutes()
-            try await body(cluster, cluster.nodes[0], busybox)
-        }
-    }
-
     @Test func aWorkerOnAnotherNodeSavesItsLastWrite() async throws {
-        try await withNodes(2) { cluster, node, busybox in
+        try await StellarCluster.withBusybox(2) { cluster, node, busybox in
             try await node.writeCompose(
                 """
                 services:
@@ -52,7 +39,7 @@ struct OrdinaryAppTests {
     }
 
     @Test func aDaemonRestartWhileAWorkerFinishesItsTaskFailsNoDeploy() async throws {
-        try await withNodes(2) { cluster, node, busybox in
+        try await StellarCluster.withBusybox(2) { cluster, node, busybox in
             let other = cluster.nodes[1]
             try await node.writeCompose(
                 """
@@ -78,7 +65,7 @@ struct OrdinaryAppTests {
 
     @Test(.tags(.alsoNewest), arguments: ["", ", compress: true, path: /, policy: cookie"])
     func everyPageFindsItsScriptDuringADeploy(options: String) async throws {
-        try await withNodes { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(
                 """
                 services:
@@ -113,7 +100,7 @@ struct OrdinaryAppTests {
     }
 
     @Test(.tags(.alsoNewest)) func strippingAPathChangesNothingElse() async throws {
-        try await withNodes { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(
                 #"""
                 services:
@@ -142,7 +129,7 @@ struct OrdinaryAppTests {
     }
 
     @Test func aTypoInACheckAndAnOpenStreamDelayVisitorsOnlyBriefly() async throws {
-        try await withNodes { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(
                 #"""
                 services:
@@ -178,7 +165,7 @@ struct OrdinaryAppTests {
     }
 
     @Test func aSiteThatFailsIsReportedUntilItWorksAgain() async throws {
-        try await withNodes { _, node, busybox in
+        try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(
                 #"""
                 services:

@@ -17,6 +17,8 @@ final class AppClient: Sendable {
         var scaled: Set<Int> = []
         /// Whether a delete may have been accepted since the last acknowledged deploy.
         var mayBeDeleted = false
+        /// Whether a fault may have stopped a deploy since the last one that succeeded.
+        var mayHaveStopped = false
         var isFinished = false
         /// Whether commands on different nodes may be concurrent, in which case any acknowledged one can win.
         var isConcurrent = false
@@ -30,6 +32,8 @@ final class AppClient: Sendable {
         self.cluster = cluster
         state = Mutex(State(random: SplitMix64(seed: seed)))
     }
+
+    var mayHaveStopped: Bool { state.withLock { $0.mayHaveStopped } }
 
     func finish() { state.withLock { $0.isFinished = true } }
 
@@ -63,6 +67,10 @@ final class AppClient: Sendable {
                 if replicas > 0, creates { state.declared.insert(replicas) }
                 if replicas > 0, !creates { state.scaled.insert(replicas) }
                 if replicas == 0, ![2, 4].contains(result.status) { state.mayBeDeleted = true }
+                if replicas > 0, creates, ![2, 4].contains(result.status) {
+                    let mayLose = wasConcurrent || state.isConcurrent
+                    state.mayHaveStopped = result.status != 0 || mayLose && state.mayHaveStopped
+                }
                 switch result.status {
                 // The command was accepted. Exit status 9 means that some replicas are not running yet.
                 case 0, 9:
@@ -70,7 +78,11 @@ final class AppClient: Sendable {
                     let isPerhapsWithdrawn = result.status == 9 && creates && state.possible.contains(0)
                     // A scale on a node that has missed the delete succeeds, but does not bring the app back.
                     if replicas > 0, creates { state.mayBeDeleted = false }
-                    let counts: Set = isPerhapsWithdrawn || state.mayBeDeleted ? [0, replicas] : [replicas]
+                    var counts: Set = isPerhapsWithdrawn || state.mayBeDeleted ? [0, replicas] : [replicas]
+                    // A deploy that was rolled back has the count of an earlier version.
+                    if result.status == 9, creates, result.errors.contains("rolled back") {
+                        counts.formUnion(state.declared.union(state.possible))
+                    }
                     if wasConcurrent || state.isConcurrent {
                         state.possible.formUnion(counts)
                     } else {
@@ -121,7 +133,7 @@ extension StellarCluster {
         try await seeEachOther()
         var apps: [String: Int] = [:]
         for client in clients { apps[client.app] = try await client.outcome(round) }
-        try await isWhole(apps, words)
+        try await isWhole(apps, words, mayHaveStopped: clients.filter(\.mayHaveStopped).map(\.app))
         return apps
     }
 

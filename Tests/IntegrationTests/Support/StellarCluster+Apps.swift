@@ -53,6 +53,19 @@ extension StellarCluster.Node {
 }
 
 extension StellarCluster {
+    /// Runs `body` on the first node of a cluster, with the name of a busybox image.
+    static func withBusybox(
+        _ count: Int = 1,
+        _ body: @escaping @Sendable (StellarCluster, StellarCluster.Node, _ busybox: String) async throws -> Void
+    ) async throws {
+        try await StellarCluster.with(count, containerd: .shared) { cluster in
+            let busybox = try await cluster.push("busybox", .busybox())
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            try await body(cluster, cluster.nodes[0], busybox)
+        }
+    }
+
     /// The running containers of `app.main` with their nodes, by id. An id that runs on two nodes is in the list twice.
     func places(of app: String, among some: [Node]? = nil) async throws -> [(id: String, node: Node)] {
         var places: [(id: String, node: Node)] = []
@@ -140,20 +153,26 @@ extension StellarCluster {
     /// Waits until the cluster has converged on these apps: each replica runs once with a unique address, all nodes
     /// list the same apps and resolve all DNS names, and containers reach each other across nodes.
     ///
-    /// - Parameter apps: the number of replicas of each app; 0 for a deleted one.
-    func isWhole(_ apps: [String: Int], _ when: String) async throws {
+    /// - Parameters:
+    ///   - apps: the number of replicas of each app; 0 for a deleted one.
+    ///   - mayHaveStopped: the apps whose last deploy did not succeed. They must run all the same.
+    func isWhole(_ apps: [String: Int], _ when: String, mayHaveStopped: [String] = []) async throws {
         for (app, replicas) in apps.sorted(by: { $0.key < $1.key }) { try await runs(app, replicas, when) }
         let names = apps.filter { $0.value > 0 }.keys.sorted()
         for app in names {
             try await resolves(app, when)
             try await connected(app, when)
         }
+        func isRunning(_ row: [String]) -> Bool {
+            row[2] == "running"
+                || mayHaveStopped.contains(row[0]) && row[2...].starts(with: ["running,", "deploy", "stopped"])
+        }
         var lists: [[[String]]] = []
         do {
             try await eventually("all nodes list the same", within: .seconds(240), every: .milliseconds(300)) {
                 lists = []
                 for node in nodes { lists.append(try await node.apps()) }
-                return lists[0].map { $0[0] } == names && lists[0].allSatisfy { $0[2] == "running" }
+                return lists[0].map { $0[0] } == names && lists[0].allSatisfy(isRunning)
                     && Set(lists).count == 1
             }
         } catch {
