@@ -97,7 +97,12 @@ import Testing
         try world.check(.missingProgram("curl: not found", isListening: true))
         #expect(world.machine.status.health == .unhealthy && world.timers.isEmpty)
         #expect(ReplicaStatus(world.machine.status, endpoints: []).wasNeverHealthy)
-        let adopted = SlotRunner.Running(pid: 7, address: SlotTable.address, health: .unhealthy, wasNeverHealthy: true)
+        let adopted = SlotRunner.Running(
+            pid: 7,
+            address: SlotTable.address,
+            health: .unhealthy,
+            pastCheck: PastCheck(wasNeverHealthy: true)
+        )
         #expect(World(adopted).timers.isEmpty)
     }
 

@@ -81,7 +81,9 @@ extension Reconciler {
     /// See ``SlotStatus/isAnswering``. A replica without a port has nothing to answer, but a waived check must not hold it up.
     private func isAnswering(_ planned: PlannedCheck) async -> Bool {
         guard let machine = machines[planned.id], machine.mayAnswer(now) else { return false }
-        guard let port = machine.desired?.slot.service.readinessPort else { return machine.status.isCheckWaived }
+        guard let port = machine.desired?.slot.service.readinessPort else {
+            return machine.status.checkStanding == .waived
+        }
         return await runner.probes.run(.readiness(port: port), planned.id, at: planned.address) == .healthy
     }
 

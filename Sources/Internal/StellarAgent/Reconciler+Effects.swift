@@ -231,13 +231,10 @@ extension Reconciler {
             let past = PreviousSlotStatus(status, at: time, task)
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
             if case .known(let health) = status.newCheck ?? status.health { observation.health = health }
-            observation.isTryingNewCheck = status.newCheck != nil
-            observation.wasNeverHealthy = status.wasNeverHealthy
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
         if observation.startedAt != nil, let status = report?.status {
-            observation.isCheckWaived = status.isCheckWaived && status.failingCheck == observation.check?.fingerprint
-            observation.isAnswering = status.isAnswering
+            observation.pastCheck = PastCheck(status, check: observation.check)
         }
         // `isAttached` is only used to decide whether an interrupted create had completed. So the network namespace is
         // inspected only if the journal has an unfinished create and the process is alive.
@@ -318,7 +315,7 @@ extension Reconciler {
                     : try await runner.restart(slot, address, report: report, permit: permit)
             }
             running.check = await check
-            running.isCheckWaived = running.check.map { hasNeverPassed($0, in: slot) } ?? false
+            if let check = running.check, hasNeverPassed(check, in: slot) { running.pastCheck.standing = .waived }
             running.health = await runner.readiness(of: id, check: running.check, address: running.address)
             return .started(running)
         } catch let failure as SlotFailure where failure.hasRun {

@@ -66,9 +66,10 @@ extension Reconciler {
             id.app == app && services.contains(id.service) && assignment?[id] != node
         }
         return machines.values.contains { $0.id != own && $0.hasProcess && isLeaving($0.id, from: node.id) }
-            || store.keys(in: Tables.replicas).contains {
-                $0.parent != node.id && available.contains($0.parent) && isLeaving($0.child, from: $0.parent)
-                    && store.get($0, from: Tables.replicas)?.pid ?? 0 > 0
+            || available.subtracting([node.id]).contains { other in
+                store.rows(in: Tables.replicas, under: other, prefix: "\(app).").contains {
+                    isLeaving($0.key.child, from: other) && $0.value.pid > 0
+                }
             }
     }
 }

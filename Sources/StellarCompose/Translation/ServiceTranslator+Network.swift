@@ -48,14 +48,16 @@ extension ServiceTranslator {
         return [ComposeValue(node: service.with(.null), key: "default", path: service.path, offset: service.offset)]
     }
 
+    /// Whether a value of `network_mode` refers to a service's container.
+    static func isNamed(_ service: ComposeValue, by mode: String) -> Bool {
+        mode == "service:\(service.key)" || mode == service["container_name"].map { "container:\($0.text)" }
+    }
+
     /// The value of `network_mode`. A reference to another container is followed to the owner of the network.
     private var networkMode: String {
         var mode = service["network_mode"]?.text ?? ""
-        func isNamed(_ other: ComposeValue) -> Bool {
-            mode == "service:\(other.key)" || mode == other["container_name"].map { "container:\($0.text)" }
-        }
         for _ in 0..<Self.maximumNetworkReferences where mode.contains(":") {
-            guard let owner = project.services.first(where: isNamed) else { break }
+            guard let owner = project.services.first(where: { Self.isNamed($0, by: mode) }) else { break }
             mode = owner["network_mode"]?.text ?? ""
             if mode != "host", !mode.contains(":") { return "service:\(project.names.service(owner.key))" }
         }

@@ -196,7 +196,7 @@ struct ServiceTranslator {
     /// Whether the service has no data, and no network or limit that rules out a second replica on its node.
     private var canRunTwice: Bool {
         ["volumes", "mounts", "network", "availability", "mode"].allSatisfy { output[key: $0] == nil }
-            && !project.services.contains { $0["network_mode"]?.text == "service:\(service.key)" }
+            && !project.services.contains { Self.isNamed(service, by: $0["network_mode"]?.text ?? "") }
     }
 
     mutating func dependencies(_ value: ComposeValue) {

@@ -82,10 +82,7 @@ struct SlotObservation: Sendable, Hashable {
     var check: HealthCheck?
     /// The health that this node last reported for the process.
     var health: Health?
-    var wasNeverHealthy = false
-    var isTryingNewCheck = false
-    var isCheckWaived = false
-    var isAnswering = false
+    var pastCheck = PastCheck()
     /// Whether the replica has no container here, because it completed on the node that it was moved from.
     var hasCompleted = false
 }

@@ -2,6 +2,25 @@ import StellarCore
 import StellarState
 import StellarSystem
 
+/// What earlier processes, or an earlier daemon, have found out about a replica's health check.
+struct PastCheck: Sendable, Hashable {
+    var standing = CheckStanding.enforced
+    /// Whether the replica was reported as unhealthy without ever having passed the check.
+    var wasNeverHealthy = false
+    /// See ``SlotStatus/isAnswering``.
+    var isAnswering = false
+}
+
+extension PastCheck {
+    /// - Parameter check: The replica's current check. A waiver applies only to the check that it was given for.
+    init(_ status: ReplicaStatus, check: HealthCheck?) {
+        let isWaived = status.isCheckWaived && status.failingCheck == check?.fingerprint
+        standing = isWaived ? .waived : status.newCheck == nil ? .enforced : .onTrial
+        wasNeverHealthy = status.wasNeverHealthy
+        isAnswering = status.isAnswering
+    }
+}
+
 /// Health checking. ``HealthTracker`` decides when a replica counts as healthy or unhealthy.
 extension SlotMachine {
     /// The health check state of one process.
@@ -44,23 +63,24 @@ extension SlotMachine {
             status.hasBeenHealthy = false
         }
         let known = previous?.tracker.health ?? (startsOver && !check.isReadinessOnly ? nil : running.health)
-        if previous == nil, known == .healthy || known == .unhealthy && !running.wasNeverHealthy {
+        if previous == nil, known == .healthy || known == .unhealthy && !running.pastCheck.wasNeverHealthy {
             status.hasBeenHealthy = true
         }
+        let isWaived = (previous == nil ? running.pastCheck.standing : status.checkStanding) == .waived
         if previous == nil {
-            status.isCheckWaived = running.isCheckWaived
-            status.isAnswering = running.isAnswering
-            if running.isCheckWaived { status.failingCheck = check.fingerprint }
+            status.isAnswering = running.pastCheck.isAnswering
+            if isWaived { status.failingCheck = check.fingerprint }
             if status.failingCheck != check.fingerprint { status.failingCheck = nil }
         }
         let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
         let number = newTimer()
         checks = Checks(pid: running.pid, tracker: tracker, number: number, output: previous?.output ?? "")
         status.health = tracker.health
-        status.isTryingNewCheck =
-            (wasServing || running.isTryingNewCheck) && tracker.health != .healthy && !check.isReadinessOnly
-            && !status.isCheckWaived
-        if status.isTryingNewCheck { status.hasBeenHealthy = false }
+        let isOnTrial =
+            (wasServing || running.pastCheck.standing == .onTrial) && tracker.health != .healthy
+            && !check.isReadinessOnly
+        status.checkStanding = isWaived ? .waived : isOnTrial ? .onTrial : .enforced
+        if status.checkStanding == .onTrial { status.hasBeenHealthy = false }
         guard !tracker.isFinished else { return [] }
         return [.check(number, check, running.address, at: now.instant)]
     }
@@ -69,8 +89,7 @@ extension SlotMachine {
     mutating func endChecks() {
         guard checks != nil else { return }
         checks = nil
-        status.isTryingNewCheck = false
-        status.isCheckWaived = false
+        status.checkStanding = .enforced
         status.isAnswering = false
         (status.health, status.healthReason) = (nil, "")
     }
@@ -78,7 +97,7 @@ extension SlotMachine {
     /// Whether the replica's port should be tried if its check fails. A new process first gets time to pass the check.
     func mayAnswer(_ now: SlotTime) -> Bool {
         guard let tracker = checks?.tracker, !tracker.check.isReadinessOnly else { return false }
-        return status.isCheckWaived || status.isAnswering || tracker.health != .starting
+        return status.checkStanding == .waived || status.isAnswering || tracker.health != .starting
             || tracker.isOverdue(now: now.instant)
     }
 
@@ -100,8 +119,7 @@ extension SlotMachine {
         case .healthy:
             checks.tracker.checked(isHealthy: true, now: now.instant)
             status.hasBeenHealthy = true
-            status.isTryingNewCheck = false
-            status.isCheckWaived = false
+            status.checkStanding = .enforced
             status.failingCheck = nil
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)

@@ -230,10 +230,7 @@ extension SlotMachine {
                 restartsInARow: observation.restartsInARow,
                 check: observation.check,
                 health: observation.health,
-                wasNeverHealthy: observation.wasNeverHealthy,
-                isTryingNewCheck: observation.isTryingNewCheck,
-                isCheckWaived: observation.isCheckWaived,
-                isAnswering: observation.isAnswering
+                pastCheck: observation.pastCheck
             )
             return finish(run, running, isAdopted: true, nil, activity, now)
         case .bringUp, .replace: return perform(.checkImage(service), .up(run, .checkingImage(plan)), activity)

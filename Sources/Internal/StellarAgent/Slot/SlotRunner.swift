@@ -64,13 +64,7 @@ package struct SlotRunner: Sendable {
         package var check: HealthCheck?
         /// The health last reported in the store, or the result of a first readiness probe.
         package var health: Health?
-        /// Whether the replica was reported as unhealthy without ever having passed its check.
-        var wasNeverHealthy = false
-        /// See ``SlotStatus/isTryingNewCheck``, as it was last reported.
-        var isTryingNewCheck = false
-        /// See ``SlotStatus/isCheckWaived``.
-        var isCheckWaived = false
-        var isAnswering = false
+        var pastCheck = PastCheck()
     }
 
     package typealias Report = @Sendable (SlotState, PullStep?) -> Void

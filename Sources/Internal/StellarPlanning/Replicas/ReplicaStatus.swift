@@ -44,7 +44,7 @@ package struct ReplicaStatus: StoredValue {
     package var newCheck: Reported<Health>?
     /// See ``SlotStatus/failingCheck``.
     package var failingCheck: String?
-    /// See ``SlotStatus/isCheckWaived``.
+    /// See ``CheckStanding/waived``.
     @OmittedIfEmpty package var isCheckWaived = false
     /// See ``SlotStatus/isAnswering``.
     @OmittedIfEmpty package var isAnswering = false
@@ -68,11 +68,11 @@ package struct ReplicaStatus: StoredValue {
         if status.nextTry > 0 { nextTry = status.nextTry }
         health = status.health.map { .known($0) }
         if !status.healthReason.isEmpty { healthReason = status.healthReason }
-        if status.isTryingNewCheck { newCheck = exchange(&health, with: .known(.healthy)) }
+        if status.checkStanding == .onTrial { newCheck = exchange(&health, with: .known(.healthy)) }
         wasNeverHealthy = health == .known(.unhealthy) && !status.hasBeenHealthy
         hasUnusableCheck = status.health == .unhealthy && status.hasUnusableCheck
         failingCheck = status.failingCheck
-        isCheckWaived = status.isCheckWaived
+        isCheckWaived = status.checkStanding == .waived
         isAnswering = status.isAnswering
         restingState = status.restingState.map { .known($0) }
         self.endpoints = endpoints.map(Port.init)
@@ -85,6 +85,11 @@ package struct ReplicaStatus: StoredValue {
 
     /// Whether the replica is ready for requests while it runs.
     package var isServing: Bool { isHealthy || isCheckWaived && isAnswering }
+
+    /// The health that decides a deploy's outcome; nil if the replica has no check.
+    package var checkResult: Reported<Health>? {
+        isCheckWaived ? .known(isAnswering ? .healthy : .starting) : newCheck ?? health
+    }
 
     /// Whether the process has exited in the course of its normal work, and is restarted or running again.
     package func hasRecycled(as service: Service) -> Bool { service.mayRecycle && exitStatus == 0 && !isOver }

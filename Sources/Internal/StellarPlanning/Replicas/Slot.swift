@@ -50,12 +50,9 @@ package struct SlotStatus: Sendable, Hashable {
     package var hasBeenHealthy = false
     /// Whether the last check failed for a reason that waiting does not cure: a missing program, or the wrong address.
     package var hasUnusableCheck = false
-    /// Whether the process was serving when its check changed, and has not passed the new one yet. It stays in service.
-    package var isTryingNewCheck = false
+    package var checkStanding = CheckStanding.enforced
     /// The fingerprint of the health check, if the service has given up on it without ever passing it.
     package var failingCheck: String?
-    /// Whether the process has taken ``failingCheck`` over from an earlier one, and so is not expected to pass it.
-    package var isCheckWaived = false
     /// Whether the process may get requests although its check does not pass: it accepts connections, and has had its time.
     package var isAnswering = false
     /// Set only for a job that is between runs.
@@ -92,7 +89,19 @@ package struct SlotStatus: Sendable, Hashable {
     }
 
     /// Whether the replica is ready for requests.
-    package var isServing: Bool { isTryingNewCheck || health ?? .healthy == .healthy || isCheckWaived && isAnswering }
+    package var isServing: Bool {
+        health ?? .healthy == .healthy || checkStanding == .onTrial || checkStanding == .waived && isAnswering
+    }
+}
+
+/// What a health check that does not pass means for a replica's traffic. Every check is enforced once it has passed.
+package enum CheckStanding: Sendable, Hashable {
+    /// The replica is not ready.
+    case enforced
+    /// The process was serving when its check changed. It stays in service.
+    case onTrial
+    /// Earlier processes never passed this check either; see ``SlotStatus/failingCheck``. The replica is ready once it answers.
+    case waived
 }
 
 /// A progress update about one replica, sent to the client of a command.

@@ -124,8 +124,7 @@ extension RolloutGate.Replica {
         {
             return false
         }
-        if status.isCheckWaived { return status.isAnswering }
-        if let health = status.newCheck ?? status.health { return health == .known(.healthy) }
+        if let health = status.checkResult { return health == .known(.healthy) }
         // Only a running replica reports its health.
         return status.state == .known(.running) || service.effectiveCheck(imageCheck: nil) == nil
     }

@@ -212,9 +212,7 @@ package struct RolloutGate: Sendable {
             runs[replica.id] = Run(pid: status.pid, restarts: status.restarts, firstSeen: now)
         }
         // A container that has stayed in service need not prove itself to the check that a rollback gives back to it.
-        var health = (replica.isRollingBack ? nil : status.newCheck) ?? status.health
-        if status.isCheckWaived { health = .known(status.isAnswering ? .healthy : .starting) }
-        switch health {
+        switch replica.isRollingBack && status.newCheck != nil ? status.health : status.checkResult {
         case .known(.unhealthy) where replica.getsWholeDeadline && status.mayStillStart: return .pending
         case .known(.unhealthy): return .failed("its health check failed: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending

@@ -95,9 +95,12 @@ package struct AppRecords: Sendable, Hashable {
         return AppVersion(
             command: statusKey.command,
             status: status.map { AppVersion.Write($0) },
-            // Two nodes can write the same key with the same stamp. The factor is the 64-bit FNV prime.
             placements: others.reduce(0) { sum, entry in
-                sum &+ entry.origin.utf8.reduce(entry.stamp.rawValue) { ($0 &* 0x100_0000_01b3) ^ UInt64($1) }
+                // Two nodes can write the same key with the same stamp.
+                var hash = StoreHash()
+                hash.add(entry.stamp.rawValue)
+                hash.add(entry.origin)
+                return sum &+ hash.value
             }
         )
     }

@@ -37,12 +37,13 @@ extension StoreBackend {
         entries(in: table, prefix: prefix).compactMap(table.row)
     }
 
-    /// The records whose keys have this parent, in key order.
+    /// The records whose keys have this parent, and a child that starts with `prefix`, in key order.
     package func rows<Child, Value>(
         in table: Table<NestedKey<Child>, Value>,
-        under parent: String
+        under parent: String,
+        prefix: String = ""
     ) -> [Table<NestedKey<Child>, Value>.Row] {
-        entries(in: table, under: parent).compactMap(table.row)
+        rows(in: table, prefix: NestedKey<Child>.prefix(of: parent) + prefix)
     }
 
     /// The changes to a table from now on, including deletes and this node's own writes.
