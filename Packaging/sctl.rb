@@ -5,6 +5,9 @@ class Sctl < Formula
   version "@VERSION@"
   license "MIT"
 
+  # Apple's rsync cannot send only the changed parts of an image layer.
+  depends_on "rsync"
+
 @DOWNLOADS@
 
   def install

@@ -17,7 +17,7 @@ unit="bubblewrap curl iproute2 openssl procps python3 restic rsync shellcheck tz
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client pigz procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils ca-certificates curl dpkg-dev libnghttp2-dev libyaml-dev openssh-client python3"
-servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc skopeo"
+servers="$demo apt-utils dnsmasq-base e2fsprogs iproute2 jq mmdebstrap nftables nginx openssh-client openssl pebble procps python3 runc skopeo"
 # `make test`, and `make test FULL=1`.
 test="$unit $run $demo buildah e2fsprogs fish libprotobuf-dev nghttp2-client openssh-server postgresql python3-croniter python3-grpcio
     python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 strace tmux wireguard-go wireguard-tools zsh"

@@ -22,7 +22,11 @@ describe openssl openssl@3 ssl crypto
 describe libnghttp2 libnghttp2 nghttp2
 describe yaml-0.1 libyaml yaml
 commit=$(commit_object "$static")
-swift build -c release "${no_tail_calls[@]}" -Xlinker "$commit" --pkg-config-path "$static" --scratch-path .build-release --product sctl
+# Unused code in swift-collections and NIO refers to libswiftCompatibilitySpan.dylib, which macOS 15 does not have. These flags
+# let the linker drop unused public symbols, and then the libraries that only those needed.
+drop_unused=(-Xswiftc -Xfrontend -Xswiftc -internalize-at-link -Xlinker -dead_strip -Xlinker -dead_strip_dylibs)
+swift build -c release "${no_tail_calls[@]}" "${drop_unused[@]}" -Xlinker "$commit" --pkg-config-path "$static" \
+    --scratch-path .build-release --product sctl
 cp .build-release/release/sctl bin/sctl
 strip bin/sctl
 codesign --force --sign - bin/sctl

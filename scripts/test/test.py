@@ -56,6 +56,7 @@ SOAK_JOURNEYS = [
     *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
     *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
     *(f"scripts/test/test-growth.sh {journey}" for journey in ("cloud", "home")),
+    "scripts/test/test-hosts-in-lab.sh",
     "scripts/test/test-maintenance.sh",
     "scripts/test/test-restore.sh",
     "scripts/test/test-upgrade.sh",
@@ -232,12 +233,13 @@ def full(runner):
     if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
         newest.on_failure = downloads.by_tag["needsS3"].on_failure = "skip"
     beside = [*lint(), *downloads.by_tag.values(), script(f"{DEBIAN_13} scripts/lab/servers.sh image"), script("scripts/test/test-embedding.sh")]
+    beside += [script("scripts/test/fetch-darwin-headers.sh")]
     build = Build(runner, all_targets(), is_release=True, beside=beside)
     journey = script(f"{DEBIAN_13} scripts/test/test-servers.sh readme")
     journey.checks_data = True
     jobs = [journey, build.swift_test(), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
     jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
-    jobs += [script("scripts/generate/docs.sh")]
+    jobs += [script("scripts/generate/docs.sh"), script("scripts/test/test-macos-types.sh")]
     if not newest.skipped and not newest.failed:
         jobs += downloads.with_newest(build, lambda name, tags: tags & {"needsNewest", "alsoNewest"})
     jobs += build.suites(lambda name, tags: "needsNewest" not in tags)
