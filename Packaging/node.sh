@@ -66,10 +66,12 @@ facts() {
     ip -o address show up scope global |
         awk '$3 == "inet" || !/ (temporary|deprecated) / {print "link=" $4 ($3 == "inet" && $5 == "peer" ? "/32" : ""), $2}'
     ss -Hltnp | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\(\("([^"]*)".*/port=\2 \3/p'
-    if [ -e "$data/pki/authority.pem" ]; then
+    authority=$data/pki/authority.pem
+    [ -e "$authority" ] || authority=$data/pki.replaced/authority.pem
+    if [ -e "$authority" ]; then
         # During a rotation, the node trusts several CAs.
-        for n in 1 $(seq 2 "$(grep -c 'BEGIN CERTIFICATE' "$data/pki/authority.pem")"); do
-            echo "cluster=$(awk -v n="$n" '/BEGIN CERTIFICATE/ && ++i == n, /END CERTIFICATE/' "$data/pki/authority.pem" | checksum)"
+        for n in 1 $(seq 2 "$(grep -c 'BEGIN CERTIFICATE' "$authority")"); do
+            echo "cluster=$(awk -v n="$n" '/BEGIN CERTIFICATE/ && ++i == n, /END CERTIFICATE/' "$authority" | checksum)"
         done
     elif [ -e "$data/stellar.db" ]; then
         echo cluster=unknown
@@ -333,6 +335,20 @@ start() {
     await_daemon stellar 0 || fail "Stellar did not start. Its log (journalctl -u stellar) ends with:" "$(recent_log)"
 }
 
+# Sets the certificates of a replaced CA aside, so that the daemon asks to join when it starts. Containers keep running.
+retire_identity() {
+    data=$(setting DataDir /var/lib/stellar)
+    systemctl stop stellar
+    [ -e "$data/pki" ] || return 0
+    rm -rf "$data/pki.replaced"
+    mv "$data/pki" "$data/pki.replaced"
+}
+
+# Prints the problems and warnings of `stellar doctor`, each with its fix.
+doctor() {
+    timeout 60 stellar doctor --config $config 2> /dev/null | sed -nE 's/^(problem|warning) +/Warning: /p; s/^ +→ /  To fix it: /p'
+}
+
 # Begins a restart without waiting for it. `start start` waits.
 restart() { systemctl restart --no-block stellar; }
 
@@ -534,6 +550,7 @@ case $command in
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
     upload) save_upload "$@" ;;
-    facts | repair | grant | configure | start | restart | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    facts | doctor | repair | grant | configure | start | restart | received | reach) "$command" "$@" ;;
+    retire_identity | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

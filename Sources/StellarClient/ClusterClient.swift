@@ -80,7 +80,7 @@ public struct ClusterClient: Sendable {
     /// because it may have taken effect. Connecting times out after 5 seconds, and a query after 30. Deploys and logs have no timeout.
     ///
     /// - Parameters:
-    ///   - endpoint: The cluster. An `ssh://` address runs `ssh` to open a tunnel.
+    ///   - endpoint: The cluster. An `ssh://` address runs `ssh`.
     ///   - domains: DNS names that may lead to a node, such as an app's host names. A saved login tries them last.
     ///   - logger: Receives connection events. By default, nothing is logged.
     ///   - body: Uses the client. Calls that are made after it has returned throw.

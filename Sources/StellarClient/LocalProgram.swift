@@ -3,24 +3,40 @@ import NIOPosix
 import StellarCore
 package import StellarPlatform
 package import StellarRPC
+import StellarTransfer
 import SystemPackage
 
 /// Starts programs on the client's machine, which need not be Linux.
 package enum LocalProgram {
     /// - Parameter name: A path, or a name to look up in `PATH`.
-    package static func isInstalled(_ name: String) -> Bool {
+    package static func isInstalled(_ name: String) -> Bool { !paths(of: name).isEmpty }
+
+    private static func paths(of name: String) -> [String] {
         let directories = (environmentVariable("PATH") ?? "").split(separator: ":")
         let paths: [String] = name.hasSlash ? [name] : directories.map { "\($0)/\(name)" }
-        return paths.contains { (path: String) in access(path, X_OK) == 0 }
+        return paths.filter { (path: String) in access(path, X_OK) == 0 }
+    }
+
+    /// The first rsync in `PATH` that can send deltas. The one that comes with macOS cannot.
+    static let rsync = paths(of: "rsync").first { path in
+        guard let pipe = openShellPipe("\(path.shellQuoted) --version 2>/dev/null </dev/null", mode: "r") else {
+            return false
+        }
+        defer { closeShellPipe(pipe) }
+        let output = (try? FileBytes.readAll(fileno(pipe), limit: 1 << 16)) ?? []
+        return LayerRsync.canSend(versionText: String(decoding: output, as: UTF8.self))
     }
 
     /// Runs a program whose input and output are connected to the socket that `body` gets, and returns its exit status.
     ///
-    /// - Parameter file: Becomes the program's descriptor 7.
+    /// - Parameters:
+    ///   - file: Becomes the program's descriptor 7.
+    ///   - killsAfterwards: Whether to kill the program when `body` returns, instead of waiting for it.
     package static func withSocket(
         _ name: String,
         _ arguments: [String],
         file: CInt? = nil,
+        killsAfterwards: Bool = false,
         _ body: (CInt) async throws -> Void
     ) async throws -> Int {
         guard let (own, other) = makeSocketPair() else {
@@ -34,22 +50,27 @@ package enum LocalProgram {
         let spawned = Result { try spawn(name, arguments, actions: &actions) }
         close(other)
         let pid = try spawned.get()
-        let status = Task { try await NIOThreadPool.singleton.runIfActive { wait(for: pid) } }
-        do {
-            defer { shutdown(own, CInt(SHUT_RDWR)) }
-            try await body(own)
+        func finish() -> Task<Int, any Error> {
+            shutdown(own, CInt(SHUT_RDWR))
+            if killsAfterwards { kill(pid, SIGKILL) }
+            return Task { try await NIOThreadPool.singleton.runIfActive { wait(for: pid) } }
         }
-        return try await status.value
+        do { try await body(own) } catch {
+            _ = finish()
+            throw error
+        }
+        return try await finish().value
     }
 
-    /// Like ``withSocket(_:_:file:_:)``, but `body` gets a channel and its reader.
+    /// Like ``withSocket(_:_:file:killsAfterwards:_:)``, but `body` gets a channel and its reader.
     package static func withChannel(
         _ name: String,
         _ arguments: [String],
         file: CInt? = nil,
+        killsAfterwards: Bool = false,
         _ body: (any Channel, ByteReader) async throws -> Void
     ) async throws -> Int {
-        try await withSocket(name, arguments, file: file) { socket in
+        try await withSocket(name, arguments, file: file, killsAfterwards: killsAfterwards) { socket in
             let reader = ByteReader()
             let channel = try await ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
                 .channelOption(.autoRead, value: false)
@@ -64,10 +85,8 @@ package enum LocalProgram {
     /// Starts a program, given its path or its name in `PATH`.
     package static func spawn(_ name: String, _ arguments: [String], actions: inout SpawnActions) throws -> pid_t {
         hideSockets()
-        let words = ([name] + arguments).map { strdup($0) }
-        defer { for word in words { free(word) } }
         var pid = pid_t()
-        let error = spawnUnblocked(&pid, name, actions: &actions, arguments: words)
+        let error = spawnUnblocked(&pid, [name] + arguments, actions: &actions)
         guard error == 0 else { throw StellarError(.unknown, "cannot run \(name): \(Errno(rawValue: error))") }
         return pid
     }

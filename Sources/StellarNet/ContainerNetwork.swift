@@ -437,7 +437,11 @@ public final class ContainerNetwork: Sendable {
                 var session = try RouteSession()
                 try self.standalone?.create(in: &session)
                 try NetworkNamespace.prepareDirectoryNow(directory)
-                let closed = try PacketForwarding.enable(record: self.forwardingRecord, in: &session)
+                let closed = try PacketForwarding.enable(
+                    record: self.forwardingRecord,
+                    bridge: bridge.name,
+                    in: &session
+                )
                 try bridge.ensure(in: &session)
                 // The bridge may be older than this daemon.
                 if let link = try session.link(named: bridge.name) {
@@ -467,6 +471,8 @@ public final class ContainerNetwork: Sendable {
     package func repair() async throws -> Bool {
         guard let subnet else { return false }
         return try await noting {
+            // A reload of the host's sysctl files can turn forwarding off.
+            if PacketForwarding.isOff { self.place.withLock { $0.isPrepared = false } }
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
             let wasOpen = try await self.policy.repair()

@@ -43,7 +43,7 @@ struct DoctorTests {
             (.warning, "escapes: CVE-2025-31133", { $0.runcVersion = "1.3.2" }),
             (.warning, "without an AppArmor profile", { $0.hasAppArmorProfile = false }),
             (.warning, "iptables-legacy", { $0.hasBothFirewalls = true }),
-            (.problem, "IP forwarding is off", { $0.isForwarding = false }),
+            (.problem, "their sandbox fails", { $0.sandboxFailure = "denied" }),
             (
                 .problem, "port 7946, needed for gossip, is in use by serf",
                 { $0.heldPorts = [.init(port: 7946, use: "gossip", holder: "serf", flag: "--bind-port")] }

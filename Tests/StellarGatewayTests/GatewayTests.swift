@@ -61,7 +61,7 @@ import Testing
     private func withTokens(_ body: (BearerTokens, ReplicatedStore) async throws -> Void) async throws {
         try await FakeClusterNode.with(["a"]) { nodes in
             let store = try #require(nodes["a"]).store
-            try await body(BearerTokens(store: store, cluster: "c", clock: time.clock), store)
+            try await body(BearerTokens(store: store, cluster: "c", authority: { "key" }, clock: time.clock), store)
         }
     }
 
@@ -81,7 +81,10 @@ import Testing
             try await expectNil(tokens.startSession(code: sessions[0]))
             // A restored store may have the sessions of another cluster.
             #expect(
-                BearerTokens(store: store, cluster: "other", clock: time.clock).owner(of: sessions[0], inTunnel: true)
+                BearerTokens(store: store, cluster: "other", authority: { "key" }, clock: time.clock).owner(
+                    of: sessions[0],
+                    inTunnel: true
+                )
                     == nil
             )
 

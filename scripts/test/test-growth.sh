@@ -27,7 +27,7 @@ projects=(sensors notes votes documents guestbook)
 old_apps=("${projects[@]/%/1}")
 apps=("${old_apps[@]}" "${projects[@]/%/2}")
 # sshd, the proxy, the API and the HTTP API.
-own_ports=(22 80 443 9000 9001)
+own_ports=(22 80 443 9000)
 # The laptop's address on the internet.
 visitor=203.0.113.1
 
@@ -134,7 +134,7 @@ spreads_replicas() { for number in 1 2; do has guestbook2.web processes $number;
 scan() {
     local port
     "$machines" router "$checkout/scripts/lab/scan.py" "203.0.113.$((6 + $1))" | diff <(printf '%s\n' "${own_ports[@]}" "${@:2}" | sort -n) -
-    grep -F "own ports on server$1: 9000/tcp (API), 9001/tcp" "$work/told"
+    grep -F "own ports on server$1: 9000/tcp (API), and" "$work/told"
     grep -E "becomes public on .*server$1.*through the proxy" "$work/told"
     sed -nE "s/.*Port ([0-9]+) of .* becomes public on .*server$1.*/\1/p" "$work/told" | sort -u |
         diff <(for port in "${@:2}"; do echo "$port"; done) -

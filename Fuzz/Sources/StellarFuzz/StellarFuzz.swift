@@ -27,6 +27,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "lzw": fuzzLZW,
     "netlink": fuzzNetlink,
     "packet": fuzzPacket,
+    "password": fuzzPassword,
     "protobuf": fuzzProtobuf,
     "proxy": fuzzProxy,
     "registry": fuzzRegistry,

@@ -22,14 +22,14 @@ package struct CurlAlertTransport: AlertTransport {
 
     package func send(_ request: HTTPRequest) async throws {
         var request = request
-        request.allowsLocalAddresses = false
+        request.allowsAddress = { AddressScope(of: $0) != .host }
         request.timeouts.total = Self.timeout
         let status: Int
         do {
             status = try await client.withResponse(request) { head, _ in head.status }
         } catch let failure as HTTPFailure {
             let reason =
-                failure.kind == .localAddress
+                failure.kind == .refusedAddress
                 ? "loopback and link-local addresses are not allowed; use the host's network address"
                 : failure.message.replacing(request.url, with: "the URL")
             throw StellarError(.unavailable, reason)

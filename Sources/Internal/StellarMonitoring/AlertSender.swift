@@ -42,7 +42,7 @@ actor AlertSender {
     /// failed delivery.
     func update(_ snapshot: ClusterSnapshot) async throws {
         var tracker = tracker ?? AlertTracker(now: clock.now)
-        tracker.observe(snapshot.alerts + snapshot.imageUpdates, now: clock.now)
+        tracker.observe(snapshot.alerts + snapshot.notices, now: clock.now)
         self.tracker = tracker
         var errors: [String: String?] = [:]
         for row in store.rows(in: Tables.alertReceivers) {
@@ -72,11 +72,11 @@ actor AlertSender {
         for (key, alert) in unsaved where key.parent == name { sent[key] = alert }
         var changes = tracker.changes(since: sent.values.sorted { $0.id < $1.id })
         changes.firing.removeAll { $0.kind == Alert.deliveryFailed && $0.subject == name }
-        // An update is announced once, and needs no all-clear.
-        for alert in changes.resolved where alert.kind == Alert.imageUpdate {
+        // A notice is sent once, and needs no all-clear.
+        for alert in changes.resolved where alert.isNotice {
             unsaved[NestedKey(name, alert.id)] = .some(nil)
         }
-        changes.resolved.removeAll { $0.kind == Alert.imageUpdate }
+        changes.resolved.removeAll(where: \.isNotice)
         guard !changes.isEmpty else { return }
         try await transport.send(receiver.request(for: changes, from: node))
         for alert in changes.firing { unsaved[NestedKey(name, alert.id)] = alert }

@@ -52,7 +52,7 @@ package struct AlertTracker: Sendable {
         let severities = Dictionary(sent.map { ($0.id, $0.severity) }, uniquingKeysWith: max)
         let firing = current.compactMap { sightings[$0] }.filter { sighting in
             let delay =
-                sighting.alert.severity == .info && sighting.alert.kind != Alert.imageUpdate
+                sighting.alert.severity == .info && !sighting.alert.isNotice
                 ? Self.infoDelay : Self.delay
             return now - sighting.first >= delay
                 && severities[sighting.alert.id].map { $0 < sighting.alert.severity } ?? true

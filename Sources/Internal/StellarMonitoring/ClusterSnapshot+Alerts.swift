@@ -14,7 +14,7 @@ extension ClusterSnapshot {
 
     /// The cluster's current problems, the most severe first.
     package var alerts: [Alert] {
-        let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + diskAlerts + proxyAlerts
+        let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + hostAlerts + diskAlerts + proxyAlerts
         let all =
             ofNodes + memoryAlerts + services.compactMap(alert) + siteAlerts + deployAlerts
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
@@ -65,6 +65,19 @@ extension ClusterSnapshot {
                 subject: $0.name,
                 severity: .critical,
                 summary: "Node \($0.name) \(StatusFault.runtime.explanation), so their state is unknown.",
+                hint: "\(Remedy("cluster", "health"))"
+            )
+        }
+    }
+
+    private var hostAlerts: [Alert] {
+        nodes.compactMap { node -> Alert? in
+            guard let problem = hostProblems[node.name]?.first, !node.isDraining else { return nil }
+            return Alert(
+                kind: Alert.hostProblem,
+                subject: node.name,
+                severity: .critical,
+                summary: "On \(node.name), \(problem)",
                 hint: "\(Remedy("cluster", "health"))"
             )
         }
@@ -349,6 +362,9 @@ extension Alert {
     static let nodeDown = "node_down"
     /// Critical. A node cannot list its containers, usually because containerd is down or hangs. Drained nodes are excluded.
     static let runtimeDown = "runtime_down"
+    /// Critical. A check of `stellar doctor` fails on a node, for example because a firewall blocks containers or a program is
+    /// missing. Each node runs them once a minute. Drained nodes are excluded.
+    static let hostProblem = "host_problem"
     /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"
     /// Warning. Some replicas of a service are not ready, or fail their health check. Critical if none is ready, and info while they are only
@@ -398,6 +414,27 @@ extension Alert {
     static let deliveryFailed = "delivery_failed"
     /// Info. A service's tag has a newer image. It is sent once to each receiver, and is not listed as a problem.
     static let imageUpdate = "image_update"
+    /// Warning. An admin login was granted, or a node joined, within the last hour. It is sent once to each receiver, and is not
+    /// listed as a problem.
+    static let newAccess = "new_access"
+
+    var isNotice: Bool { kind == Self.imageUpdate || kind == Self.newAccess }
+
+    /// Returns nil unless the credential is new, and controls the whole cluster.
+    init?(aboutNew credential: AccessCredential, now: Int64) {
+        guard let role = AccessRole(rawValue: credential.role), role.includes(.admin),
+            credential.created.seconds > now - 3600
+        else { return nil }
+        self.init(
+            kind: Self.newAccess,
+            subject: "\(credential.name)@\(credential.fingerprint.prefix(8))",
+            severity: .warning,
+            summary: role == .node
+                ? "The node \(credential.name) has joined the cluster."
+                : "The admin login \(credential.name) was granted by \(credential.createdBy).",
+            hint: "\(Remedy("cluster", "access", "list"))"
+        )
+    }
 
     package var message: MonitorAlert {
         .with {

@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarCore
 import StellarHost
+import StellarPeers
 package import StellarState
 
 /// This node's view of the cluster at one moment. Alerts, risks and metrics are pure functions of the snapshot.
@@ -84,8 +85,8 @@ package struct ClusterSnapshot: Sendable {
     var exposedByLoss: [String: [String]] = [:]
     /// For each app that has survived its deletion, the node that deleted it.
     var lostRemovals: [String: String] = [:]
-    /// The notifications about tags that have moved. They are not problems, so ``alerts`` leaves them out.
-    var imageUpdates: [Alert] = []
+    /// The notifications about tags that have moved, and about new access. They are not problems, so ``alerts`` leaves them out.
+    var notices: [Alert] = []
     /// The record of each node, by `app.service`.
     var outOfMemoryKills: [String: [OutOfMemoryKills]] = [:]
     package var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
@@ -95,6 +96,8 @@ package struct ClusterSnapshot: Sendable {
     var certificateErrors: [String: String] = [:]
     /// When each node's proxy last crashed, in seconds since 1970.
     var proxyCrashes: [String: Int] = [:]
+    /// See `Tables.hostProblems`.
+    var hostProblems: [String: [String]] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
     /// nil if nightly backups are off.
@@ -139,8 +142,13 @@ extension ClusterSnapshot {
         removedDeploys = AppHistory.lostToRemovals(in: store)
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
+            hostProblems[name] = store.get(name, from: Tables.hostProblems)
             proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)
             certificateErrors.merge(store.get(name, from: Tables.certificateErrors) ?? [:]) { first, _ in first }
+        }
+        let records = AccessRecords(store: store)
+        notices += (records.allCredentials() + BearerTokens.credentials(in: store)).compactMap {
+            Alert(aboutNew: $0, now: now)
         }
         backups = BackupStatus(in: store)
         for row in store.rows(in: Tables.outOfMemoryKills) {
@@ -176,7 +184,7 @@ extension ClusterSnapshot {
                 ServiceState(app: app, spec: spec, replicas: replicas, group: spec.staysInGroup ? desired.group : nil)
             )
         }
-        imageUpdates += store.imageUpdates(of: desired).map { service, digest in
+        notices += store.imageUpdates(of: desired).map { service, digest in
             Alert(
                 kind: Alert.imageUpdate,
                 subject: "\(app).\(service.name)@\(digest.prefix(19))",

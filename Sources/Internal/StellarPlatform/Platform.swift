@@ -96,12 +96,9 @@ package func makeSpawnActions() -> SpawnActions {
 /// Starts a program from `PATH` with no signal blocked, and returns 0 or an error number. See posix_spawn(3).
 ///
 /// The threads of Swift's task pool block signals. A shell that inherits their mask never returns from `wait`.
-package func spawnUnblocked(
-    _ pid: inout pid_t,
-    _ name: String,
-    actions: inout SpawnActions,
-    arguments: [UnsafeMutablePointer<CChar>?]
-) -> CInt {
+package func spawnUnblocked(_ pid: inout pid_t, _ command: [String], actions: inout SpawnActions) -> CInt {
+    let arguments = command.map { strdup($0) }
+    defer { for argument in arguments { free(argument) } }
     #if canImport(Darwin)
     var attributes: posix_spawnattr_t? = nil
     #else
@@ -113,7 +110,7 @@ package func spawnUnblocked(
     sigemptyset(&none)
     posix_spawnattr_setsigmask(&attributes, &none)
     posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
-    return posix_spawnp(&pid, name, &actions, &attributes, arguments + [nil], environ)
+    return posix_spawnp(&pid, command[0], &actions, &attributes, arguments + [nil], environ)
 }
 
 /// Starts a shell command, and returns a pipe to its input (mode `w`) or from its output (mode `r`). See popen(3).

@@ -3,11 +3,12 @@ package import StellarCore
 
 /// The process that is listening on a host port. It is named in port conflict errors.
 package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
+    /// 0 for a socket without a process, such as that of a WireGuard or VXLAN device.
     package var pid: Int32
     /// The process name, at most 15 bytes long (proc_pid_comm(5)).
     package var program: String
 
-    package var description: String { "\(program) (process \(pid))" }
+    package var description: String { pid == 0 ? program : "\(program) (process \(pid))" }
 
     /// The size limit for reading a socket table. Each connection takes about 150 bytes.
     private static let maximumTableBytes = 16 << 20
@@ -69,11 +70,14 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         state: Substring,
         where matches: (Substring, UInt16) -> Bool
     ) -> PortHolder? {
-        var inodes: Set<UInt64> = []
-        for table in tables {
-            let text = ProcFile.read(table, limit: maximumTableBytes) ?? ""
-            inodes.formUnion(sockets(table: text, state: state, where: matches))
+        func listed() -> Set<UInt64> {
+            Set(
+                tables.flatMap {
+                    sockets(table: ProcFile.read($0, limit: maximumTableBytes) ?? "", state: state, where: matches)
+                }
+            )
         }
+        let inodes = listed()
         guard !inodes.isEmpty else { return nil }
         let processes = ((try? Disk.names(in: "/proc")) ?? []).compactMap { Int32($0) }.sorted()
         var keeper: PortHolder?
@@ -84,7 +88,9 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
             guard holder.program == "stellar" else { return holder }
             if keeper == nil || pid != getpid() { keeper = holder }
         }
-        return keeper
+        // The socket may also have been closed during the search.
+        guard keeper == nil, state == unconnected, !inodes.isDisjoint(with: listed()) else { return keeper }
+        return PortHolder(pid: 0, program: "the kernel (a tunnel, for example)")
     }
 
     /// Returns the inodes of a process's sockets; none if it has exited.

@@ -8,6 +8,15 @@ package enum LayerRsync {
     /// With a timeout, a busy rsync sends a keepalive message after half of it.
     private static let options = ["-z", "--ignore-times", "--timeout=50"]
 
+    /// An rsync that sends nothing for this long has stalled. It is below the minute for which a node waits for its client.
+    package static let silenceLimit = Duration.seconds(35)
+
+    /// Whether an rsync can be the sender, given the output of `rsync --version`. Protocol 31 came with rsync 3.1.
+    package static func canSend(versionText: String) -> Bool {
+        let words = versionText.split(whereSeparator: \.isWhitespace).drop { $0 != "protocol" }
+        return words.dropFirst(2).first.flatMap { Int($0.prefix(while: \.isNumber)) } ?? 0 >= 31
+    }
+
     /// The sender talks to the receiver through its descriptors 5 (input) and 6 (output).
     package static func sending(_ path: String) -> [String] {
         options + TransferStep.relayOptions + ["--copy-links", path, "node:layer"]

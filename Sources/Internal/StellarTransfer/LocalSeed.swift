@@ -8,17 +8,18 @@ package struct LocalSeed: Sendable {
     package private(set) var unreadable: [SeedManifest.Path] = []
 
     private let path: String
+    private let localNames: LocalNames
     package let isFile: Bool
     /// The paths that other volumes are mounted on.
     let mountPoints: [SeedManifest.Path: SeedManifest.Kind]
     private var entries: [SeedManifest.Entry] = []
     private var cached: [SeedManifest.Path: SeedManifest.Entry] = [:]
 
-    /// The files that Git users and the macOS Finder leave in a directory that is otherwise empty.
-    package static let placeholders = [".gitkeep", ".keep", ".gitignore", ".DS_Store"].map { Array($0.utf8) }
+    /// The files that Git users leave in a directory that is otherwise empty.
+    package static let placeholders = [".gitkeep", ".keep", ".gitignore"].map { Array($0.utf8) }
 
-    /// Reads and hashes the files. Links are not followed. Sockets, pipes, devices and the project's `.git` are left out.
-    /// Blocking.
+    /// Reads and hashes the files. Links are not followed. Sockets, pipes, devices, the project's `.git` and what a
+    /// file manager has added are left out. Blocking.
     ///
     /// - Parameters:
     ///   - path: A path without links. A missing directory counts as empty.
@@ -33,6 +34,7 @@ package struct LocalSeed: Sendable {
     ) {
         self.path = path
         isFile = fileName != nil
+        localNames = isFile ? LocalNames(tracked: []) : LocalNames(in: path)
         self.mountPoints = Dictionary(uniqueKeysWithValues: mountPoints.map { (Array($0.utf8), $1) })
         for entry in cache?.entries ?? [] where entry.kind == .file { cached[entry.path] = entry }
         let bytes = Array(path.utf8)
@@ -59,7 +61,8 @@ package struct LocalSeed: Sendable {
         case .link: (entry.content, entry.mode) = (parent.linkTarget(of: name), 0o777)
         case .directory:
             guard let directory = OpenDirectory(name, in: parent), let names = directory.names() else { return false }
-            for child in names where !add(child, in: directory, as: path.appending(name: child)) {
+            for child in localNames.deployed(names, in: path)
+            where !add(child, in: directory, as: path.appending(name: child)) {
                 unreadable.append(path.appending(name: child))
             }
         case .file:

@@ -36,8 +36,7 @@ struct ImageUpload {
     private typealias Call = RPCTypedCall<ImagesPushRequest, ImagesPushResponse>
 
     private static let rsyncWarning =
-        "a layer was uploaded whole, because rsync failed; check that this machine has rsync 3.2 or later, "
-        + "or see the node's log for the reason"
+        "a layer was uploaded whole, because rsync failed or stalled; the node's log may have the reason"
 
     private let archive: ImageArchive
     private let progress: ClusterClient.PushProgress
@@ -61,7 +60,7 @@ struct ImageUpload {
         start.mediaType = archive.target.mediaType
         start.digest = archive.target.digest
         start.size = archive.target.size
-        start.supportsRsync = LocalProgram.isInstalled("rsync")
+        start.supportsRsync = LocalProgram.rsync != nil
         return try await api.images.push { call in
             // If a send fails, the call has ended, and its responses have the reason.
             try? await call.send(.with { $0.start = start })
@@ -108,6 +107,15 @@ struct ImageUpload {
         return file
     }
 
+    /// Returns nil if rsync has exited or stalled.
+    private static func next(from channel: any Channel, _ reader: ByteReader) async -> ByteBuffer? {
+        let timer = channel.eventLoop.scheduleTask(in: TimeAmount(LayerRsync.silenceLimit)) {
+            channel.close(promise: nil)
+        }
+        defer { timer.cancel() }
+        return try? await reader.next(from: channel)
+    }
+
     /// Relays between a local rsync and the daemon's. If rsync fails, the daemon asks for the whole blob.
     ///
     /// - Returns: The response that ended the exchange, if any.
@@ -117,7 +125,8 @@ struct ImageUpload {
         _ call: Call
     ) async throws -> ImagesPushResponse? {
         let end = ImagesPushRequest.with { $0.id = request.id }
-        guard rsyncedBlobs.insert(request.digest).inserted, let file = try? file(with: blob, digest: request.digest)
+        guard rsyncedBlobs.insert(request.digest).inserted, warning == nil, let program = LocalProgram.rsync,
+            let file = try? file(with: blob, digest: request.digest)
         else {
             try? await call.send(end)
             return nil
@@ -125,14 +134,14 @@ struct ImageUpload {
         defer { withExtendedLifetime(file) {} }
         // On macOS, /dev/fd shares the position.
         lseek(file.descriptor, 0, SEEK_SET)
-        let script = #"exec rsync "$@" 5<&0 6>&1 </dev/null >/dev/null 2>&1"#
-        let arguments = ["-c", script, "sh"] + LayerRsync.sending("/dev/fd/7")
+        let script = #"exec "$0" "$@" 5<&0 6>&1 </dev/null >/dev/null 2>&1"#
+        let arguments = ["-c", script, program] + LayerRsync.sending("/dev/fd/7")
         var response = ImagesPushResponse()
-        _ = try await LocalProgram.withChannel("/bin/sh", arguments, file: file.descriptor) {
+        _ = try await LocalProgram.withChannel("/bin/sh", arguments, file: file.descriptor, killsAfterwards: true) {
             [progress] channel, reader in
             async let sent: Int64 = {
                 var count: Int64 = 0
-                while let bytes = try? await reader.next(from: channel) {
+                while let bytes = await Self.next(from: channel, reader) {
                     try? await call.send(
                         ImagesPushRequest(id: request.id, chunk: Data(bytes.readableBytesView), level: 0)
                     )

@@ -69,7 +69,7 @@ package struct PushedVersions: Sendable {
     /// Decompresses a layer that may have an older version, because rsync finds what is unchanged only in that form.
     private func uploadable(_ bytes: Data, digest: String?, mayHaveBase: Bool) throws -> ImageArchive.Layer {
         guard mayHaveBase, bytes.starts(with: ImageArchive.gzipMagic),
-            LocalProgram.isInstalled("rsync")
+            LocalProgram.rsync != nil
         else { return ImageArchive.Layer(bytes: bytes, digest: digest) }
         let file = try TemporaryFile()
         try file.append(gzip: bytes)

@@ -43,7 +43,7 @@ struct FileUploads {
     private mutating func digest(of source: String) throws(TreeReader.Problem) -> String {
         let path = LexicalPath.absolute(source, in: directory)
         if let digest = digests[path] { return digest }
-        var reader = TreeReader(source: source, project: reader)
+        var reader = TreeReader(source: source, project: reader, localNames: LocalNames(in: path.realPath ?? path))
         let bytes = try reader.tree(at: path, shownAs: source).encoded
         let digest = "sha256:" + Digest.sha256(bytes).hexadecimal
         if !digests.values.contains(digest) {
@@ -77,6 +77,7 @@ private struct TreeReader {
     /// The source as the user wrote it.
     let source: String
     let project: ProjectReader
+    let localNames: LocalNames
     var size = 0
     var entryCount = 0
 
@@ -93,7 +94,8 @@ private struct TreeReader {
         }
         var status = stat()
         guard stat(path, &status) == 0 else { throw .unreadable(name) }
-        let mode = UInt16(status.st_mode & 0o777)
+        // The files are read-only, and the write permissions of others depend on the checkout's umask.
+        let mode = UInt16(status.st_mode & 0o755)
         try addSize(FileTree.file(mode: mode, bytes: []).encoded.count)
         if status.st_mode & S_IFMT == S_IFREG {
             try addSize(Int(status.st_size))
@@ -106,8 +108,12 @@ private struct TreeReader {
         guard status.st_mode & S_IFMT == S_IFDIR else {
             throw .unreadable(name, reason: "it is not a regular file or a directory")
         }
-        guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+        guard let listed = try? FileManager.default.contentsOfDirectory(atPath: path) else {
             throw .unreadable(name, reason: "the directory cannot be listed")
+        }
+        let parent = Array(name.utf8.dropFirst(source.utf8.count + 1))
+        let names = localNames.deployed(listed.map { Array($0.utf8) }, in: parent).map {
+            String(decoding: $0, as: UTF8.self)
         }
         entryCount += names.count
         guard entryCount <= FileTree.maximumEntries else {

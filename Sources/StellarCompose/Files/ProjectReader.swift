@@ -105,7 +105,8 @@ package final class ProjectReader: ProjectFiles {
             var status = stat()
             guard lstat(path, &status) == 0 else { continue }
             let isDirectory = status.st_mode & S_IFMT == S_IFDIR
-            let names = isDirectory ? (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] : []
+            let listed = isDirectory ? (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] : []
+            let names = listed.filter { !LocalNames.isClutter($0.utf8) }
             size += path.utf8.count + (isDirectory ? 0 : Int(status.st_size))
             count += names.count
             if size > FileTree.maximumSize || count > FileTree.maximumEntries { return true }
@@ -119,7 +120,8 @@ package final class ProjectReader: ProjectFiles {
         guard stat(path, &status) == 0 else { return nil }
         guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
         let names = try? FileManager.default.contentsOfDirectory(atPath: path)
-        return names?.allSatisfy { LocalSeed.placeholders.contains(Array($0.utf8)) } == true
+        return names?.allSatisfy { LocalSeed.placeholders.contains(Array($0.utf8)) || LocalNames.isClutter($0.utf8) }
+            == true
             ? .emptyDirectory : .directory
     }
 }

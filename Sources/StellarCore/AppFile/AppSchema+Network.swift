@@ -205,7 +205,7 @@ extension AppSchema {
     .described(
         """
         Endpoints with the same host and path must have the same settings. `caddy`, certificate files, and headers \
-        that contain `{file.PATH}` or `{env.NAME}` need the `admin` role.
+        with other than [the safe placeholders](Proxy.md#placeholders) need the `admin` role.
         """
     )
 

@@ -18,15 +18,13 @@ extension Mount {
         path.isKernelPath && path.pathParts != ["dev", "shm"] ? ["a mount at \(path)"] : []
     }
 
-    /// These hold nothing private, and only root can change them.
-    private static let timeZonePaths = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
-
     /// Subdirectories of allowed directories are not allowed: another app could replace one with a symlink.
     private func isAllowed(by allowedMounts: [String]) -> Bool {
         switch type {
         case "tmpfs", "mqueue": return Self.operations.isDisjoint(with: options)
         case "bind":
             let parts = source.pathParts
+            // The time zone is not private, and only root can change it.
             if Self.timeZonePaths.contains(source), options.contains("ro"),
                 Set(options).isDisjoint(with: ["rw", "rrw"])
             {
@@ -44,20 +42,43 @@ extension Endpoint {
         var found: [String] = []
         // Directives can read the keys of all certificates, and reach any address from the node.
         if settings.contains(where: { !$0.directives.isEmpty }) { found.append("custom Caddy directives") }
-        if settings.contains(where: \.readsHost) {
-            found.append("proxy settings that read the node's files or environment variables")
+        if settings.contains(where: { if case .files = $0.certificate { true } else { false } }) {
+            found.append("a certificate from the node's files")
         }
-        return found
+        return found + Set(settings.flatMap(\.placeholderPrivileges)).sorted()
     }
 }
 
 extension Endpoint.HTTP {
-    /// Caddy replaces `{file.PATH}` and `{env.NAME}` in headers.
-    fileprivate var readsHost: Bool {
-        if case .files = certificate { return true }
-        return [headers, proxyUpstreamHeaders].joined().contains { name, value in
-            ["{file.", "{env."].contains { (name + value).utf8.contains($0.utf8) }
+    /// Caddy's placeholders that stand for a small part of the request. Others can read the node's files and variables, or
+    /// hold a whole body in memory, and each release of Caddy may add more.
+    private static let plainPlaceholders =
+        [
+            "host", "hostport", "port", "method", "scheme", "proto", "uuid", "uri", "uri.path", "uri.query", "orig_uri",
+            "orig_uri.path", "orig_uri.query", "remote", "remote.host", "remote.port", "tls.version", "tls.server_name",
+        ].map { "http.request.\($0)" } + [
+            "http.vars.client_ip", "http.auth.user.id", "time.now.http", "time.now.unix", "time.now.unix_ms",
+        ]
+    private static let plainPlaceholderPrefixes = ["header.", "cookie.", "uri.query."].map { "http.request.\($0)" }
+    /// A visitor can make each of them about 32 KiB long.
+    private static let maximumPlaceholders = 16
+
+    fileprivate var placeholderPrivileges: [String] {
+        // Works on bytes, because a combining mark hides a brace in a `Character`.
+        let names = [headers, proxyUpstreamHeaders].joined().flatMap { [$0.key, $0.value] }.flatMap { text in
+            text.utf8.split(separator: UInt8(ascii: "{"), omittingEmptySubsequences: false).dropFirst()
+                .map { $0.prefix { $0 != UInt8(ascii: "}") } }
+                // A header can also contain JSON.
+                .filter { $0.first.map { !"\" ".utf8.contains($0) } ?? false }
         }
+        let others = names.filter { name in
+            !Self.plainPlaceholders.contains { name.elementsEqual($0.utf8) }
+                && !Self.plainPlaceholderPrefixes.contains { name.starts(with: $0.utf8) }
+        }
+        // The header is secret, so only the kind of placeholder is named.
+        return (others.isEmpty ? [] : ["a header with a placeholder that is not on the list of safe ones"])
+            + (names.count > Self.maximumPlaceholders
+                ? ["more than \(Self.maximumPlaceholders) placeholders in headers"] : [])
     }
 }
 
@@ -160,4 +181,45 @@ extension HealthCheck {
             retries: retries
         )
     }
+}
+
+// MARK: Free text
+
+extension Service {
+    /// The service as the view role sees it. A compose file can put any variable, such as a password, into free text.
+    package var withoutFreeText: Service {
+        func hidden(_ words: [String]) -> [String] { words.isEmpty ? [] : [Self.hiddenText] }
+        var service = redacted
+        service.process.args = hidden(process.args)
+        service.process.entrypoint = hidden(process.entrypoint)
+        service.process.command = hidden(process.command)
+        service.labels = labels.withoutValues
+        for index in preStart.indices { service.preStart[index].command = hidden(preStart[index].command) }
+        for index in endpoints.indices { service.endpoints[index].http?.maintenancePage = nil }
+        switch healthCheck?.probe {
+        case .exec(let command): service.healthCheck?.probe = .exec(command: hidden(command))
+        case .http(let request):
+            service.healthCheck?.probe = .http(
+                .init(port: request.port, path: "/\(Self.hiddenText)", status: request.status)
+            )
+        default: break
+        }
+        return service
+    }
+
+    fileprivate static let hiddenText = "(hidden)"
+}
+
+extension App {
+    /// See ``Service/withoutFreeText``.
+    package var withoutFreeText: App {
+        var app = self
+        app.labels = labels.withoutValues
+        app.services = services.map(\.withoutFreeText)
+        return app
+    }
+}
+
+extension Labels {
+    package var withoutValues: Labels { Labels(dictionary.mapValues { _ in Service.hiddenText }) }
 }

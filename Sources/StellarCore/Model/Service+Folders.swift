@@ -50,8 +50,9 @@ extension Service {
 }
 
 extension Mount {
+    static let timeZonePaths = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
     /// Files that every node has, and that containers only read even if the mount is writable.
-    private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone"].map(\.pathParts)
+    private static let timeZoneFiles = timeZonePaths.prefix(2).map(\.pathParts)
     /// Paths that every node has, and that hold no data of an app.
     private static let systemPaths = [
         "/proc", "/sys", "/dev", "/run", "/var/run", "/lib/modules", "/usr/lib/modules", "/usr/share/zoneinfo",

@@ -16,11 +16,13 @@ extension StringProtocol {
     /// Whether this absolute path is `/dev`, `/proc` or `/sys`, or lies below one of them.
     package var isKernelPath: Bool { ["dev", "proc", "sys"].contains(pathParts.first) }
 
-    package func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
+    /// Compares bytes. As strings, two names are equal if they are canonically equivalent, such as `K` and the Kelvin sign.
+    package func isPath(atOrBelow directory: some StringProtocol) -> Bool {
+        pathParts.starts(with: directory.pathParts) { $0.utf8.elementsEqual($1.utf8) }
+    }
 
     /// Returns whether this path is strictly inside the given directory.
     package func isPath(below folder: some StringProtocol) -> Bool {
-        let (own, other) = (pathParts, folder.pathParts)
-        return own.count > other.count && own.starts(with: other)
+        pathParts.count > folder.pathParts.count && isPath(atOrBelow: folder)
     }
 }

@@ -5,14 +5,18 @@ import StellarSystem
 enum PacketForwarding {
     private static let path = "/proc/sys/net/ipv4/ip_forward"
 
+    static var isOff: Bool { ProcFile.read(path) == "0\n" }
+
     /// Enables forwarding. Blocks.
     ///
-    /// - Parameter record: The file that remembers the result across restarts of the daemon. Like the sysctl, it must not
-    ///   survive a reboot.
+    /// - Parameters:
+    ///   - record: The file that remembers the result across restarts of the daemon. Like the sysctl, it must not survive a
+    ///     reboot.
+    ///   - bridge: Stellar's bridge. It and its overlay devices exist already if something has turned forwarding off again.
     /// - Returns: The interfaces that existed when Stellar enabled forwarding. Empty if the host was already forwarding.
-    static func enable(record: String, in session: inout RouteSession) throws -> [String] {
+    static func enable(record: String, bridge: String, in session: inout RouteSession) throws -> [String] {
         // List the interfaces first: one that appears after another program enables forwarding must not be included.
-        let names = try interfaces(in: &session)
+        let names = try interfaces(in: &session).filter { $0 != bridge && !$0.hasSuffix("-\(bridge)") }
         if try FileSystem.read(path) != "1\n" {
             try FileReplacement.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
             try FileSystem.write("1\n", to: path)
@@ -26,7 +30,7 @@ enum PacketForwarding {
         return recorded.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) } }
     }
 
-    /// Disables forwarding if ``enable(record:in:)`` enabled it, unless a newer interface may rely on it. Blocks.
+    /// Disables forwarding if ``enable(record:bridge:in:)`` enabled it, unless a newer interface may rely on it. Blocks.
     static func restore(record: String, in session: inout RouteSession) throws {
         guard let recorded = ProcFile.read(record)?.split(separator: "\n").map(String.init) else { return }
         if try interfaces(in: &session).allSatisfy(recorded.contains) { try FileSystem.write("0\n", to: path) }

@@ -48,7 +48,8 @@ extension Overlay {
         let state = try await wireGuardState()
         let isOutdated = state.publicKey != key.description || state.port != port
         if isOutdated {
-            _ = try await run("wg", ["set", wireguardName, "private-key", keyPath, "listen-port", "\(port)"])
+            let settings = ["private-key", "/dev/stdin", "listen-port", "\(port)"]
+            _ = try await run("wg", ["set", wireguardName] + settings, input: ProcFile.read(keyPath) ?? "")
         }
         let wasUp = try await RouteSession.open { session in
             let device = try wireGuardDevice(in: &session)
@@ -142,9 +143,11 @@ extension Overlay {
                     + "\(Self.packages[program] ?? program)"
             )
         }
+        // Ubuntu's AppArmor profile lets wg read a pipe, but no file outside /etc/wireguard, such as our usual input.
+        let command = (input.isEmpty ? [] : ["/bin/sh", "-c", #"/bin/cat | "$@""#, "sh"]) + [path] + arguments
         return try await ProgramRun.output(
-            of: path,
-            arguments,
+            of: command[0],
+            Array(command.dropFirst()),
             input: input,
             command: "\(program) \(arguments.first ?? "")"
         )

@@ -10,13 +10,17 @@ enum PacketSocket {
     private static let timeoutSeconds = 1
 
     /// Listens at a path to which only `owner` and root can connect. An earlier listener is replaced atomically.
-    static func listen(at path: String, owner: uid_t) throws(StellarError) -> Int32 {
+    static func listen(
+        at path: String,
+        owner: uid_t,
+        type: __socket_type = SOCK_SEQPACKET
+    ) throws(StellarError) -> Int32 {
         let staged = "\(path).new"
         unlink(staged)
         guard let address = try? SocketAddress(unixDomainSocketPath: staged) else {
             throw Disk.failure("listen on", path, ENAMETOOLONG)
         }
-        let listener = open()
+        let listener = open(type)
         guard address.withSockAddr({ bind(listener, $0, socklen_t($1)) }) == 0, chmod(staged, 0o600) == 0,
             chown(staged, owner, .max) == 0, Glibc.listen(listener, SOMAXCONN) == 0, rename(staged, path) == 0
         else {
@@ -51,7 +55,9 @@ enum PacketSocket {
         }
     }
 
-    private static func open() -> Int32 { socket(AF_UNIX, Int32(SOCK_SEQPACKET.rawValue | SOCK_CLOEXEC.rawValue), 0) }
+    private static func open(_ type: __socket_type = SOCK_SEQPACKET) -> Int32 {
+        socket(AF_UNIX, Int32(type.rawValue | SOCK_CLOEXEC.rawValue), 0)
+    }
 
     private static func setTimeouts(on connection: Int32) {
         var limit = timeval(tv_sec: timeoutSeconds, tv_usec: 0)

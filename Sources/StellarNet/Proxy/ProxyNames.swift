@@ -59,8 +59,10 @@ package enum ProxyNames {
 
     /// The target of an SRV record for this address, such as `172-16-0-2.address`.
     package static func target(for address: IPv4Address) -> String {
-        "\(address)".replacing(".", with: "-") + ".address"
+        "\(address)".replacing(".", with: "-") + targetDomain
     }
+
+    package static let targetDomain = ".address"
 
     /// The addresses of the proxy's built-in pages.
     package struct Pages: Sendable, Hashable {

@@ -15,19 +15,22 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     private let directory: String
     private let storage: String
     private let socketPath: String
+    private let passwordSocketPath: String
     private let user: UInt32
     private let socketStore: SocketStore
     private let pagesPort: UInt16
 
     /// - Parameters:
     ///   - storage: Caddy's storage directory, which contains the pending ACME challenges.
-    ///   - user: Caddy's user, who may connect to `socketPath`.
+    ///   - passwordSocketPath: The socket of the ``PasswordGate``, which starts together with this server.
+    ///   - user: Caddy's user, who may connect to both sockets.
     ///   - socketStore: The store for the proxy's sockets, which starts together with this server.
     ///   - pagesPort: The port that serves Caddy's error pages.
     package init(
         table: ProxyTable,
         storage: String,
         socketPath: String,
+        passwordSocketPath: String,
         user: UInt32,
         socketStore: SocketStore,
         pagesPort: UInt16
@@ -35,6 +38,7 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
         directory = table.directory
         self.storage = storage
         self.socketPath = socketPath
+        self.passwordSocketPath = passwordSocketPath
         self.user = user
         self.socketStore = socketStore
         self.pagesPort = pagesPort
@@ -56,6 +60,7 @@ package struct ProxyNamesServer: Sendable, Hashable, Codable {
     /// - Throws: `StellarError` if a Unix socket cannot be created.
     package func start() throws(StellarError) {
         try socketStore.start()
+        try PasswordGate.start(at: passwordSocketPath, owner: user)
         // Go's resolver opens a connection for each query, and sends no length prefix on a Unix socket.
         PacketSocket.serve(try PacketSocket.listen(at: socketPath, owner: user)) { answer(on: $0) }
     }

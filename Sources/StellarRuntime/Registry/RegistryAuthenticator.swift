@@ -7,6 +7,7 @@ import StellarSystem
 /// A token is requested only after the registry asks for one, and is reused until the server rejects it. Credential
 /// helpers therefore run only for registries that require credentials.
 actor RegistryAuthenticator {
+    nonisolated let referrals: ReferralPolicy
     private let registry: String
     private let repository: String
     private let configs: [DockerConfig]
@@ -41,8 +42,10 @@ actor RegistryAuthenticator {
         lookedIn: [String],
         logins: [String: Credentials] = [:],
         environment: [String: String],
+        containerNetwork: IPv4Subnet? = nil,
         http: CurlClient
     ) {
+        referrals = ReferralPolicy(containerNetwork: containerNetwork)
         registry = reference.domain
         repository = reference.path
         scope = "repository:\(reference.path):pull"
@@ -182,11 +185,11 @@ actor RegistryAuthenticator {
         if let scope = challenge.parameters["scope"] ?? scope { query.append(("scope", scope)) }
         let secrets = Self.secrets(credentials, for: server, of: endpoint.base)
         var request = HTTPRequest(.get, server.text, timeouts: template.timeouts)
-        request.allowsLocalAddresses = endpoint.isConfigured
+        request.allowsAddress = referrals.check(for: endpoint, isHome: false)
         // A token server on the registry's own host and port has the registry's settings.
         if let own = URLParts(endpoint.base), own.isSameOrigin(as: server) {
             request.tls = template.tls
-            request.allowsLocalAddresses = template.allowsLocalAddresses
+            request.allowsAddress = template.allowsAddress
         }
         switch secrets {
         case .identityToken(let token):

@@ -15,7 +15,7 @@ package struct RegistryEndpoint: Sendable, Hashable {
     /// Whether an HTTPS registry redirected to this plain-HTTP server. If so, no credentials are sent to it.
     package var isUnprotected = false
     /// Whether the node's administrator named this server in a hosts.toml. Only then may its redirects and its token server lead
-    /// to other servers on loopback or link-local addresses.
+    /// to any address; see ``ReferralPolicy``.
     package var isConfigured = false
     /// The connect timeout from the registry's hosts.toml.
     package var dialTimeout: Duration?
@@ -83,10 +83,14 @@ package enum RegistryFiles {
     /// Loads the `hosts.toml` of `registry` from the first search directory that has a subdirectory for it
     /// (`host:port`, containerd's `host_port_`, or `_default`). Docker's layout with `ca.crt`, `client.cert` and
     /// `client.key` also works.
-    package static func hostsFile(for registry: String, directories: [String]) throws(ImageError) -> HostsFile? {
+    package static func hostsFile(
+        for registry: String,
+        directories: [String],
+        usesDefault: Bool = true
+    ) throws(ImageError) -> HostsFile? {
         let colon = registry.lastIndex(of: ":")
         let containerdName = colon.map { registry[..<$0] + "_" + registry[registry.index(after: $0)...] + "_" }
-        let names = [containerdName.map(String.init), registry, "_default"].compactMap { $0 }
+        let names = [containerdName.map(String.init), registry, usesDefault ? "_default" : nil].compactMap { $0 }
         for directory in directories {
             for name in names {
                 let folder = "\(directory)/\(name)"

@@ -1,3 +1,5 @@
+package import StellarCore
+
 /// The configuration files for registries: mirrors and credentials.
 public struct RegistryOptions: Sendable, Hashable {
     /// The directories to search for `<host>/hosts.toml`, in order. Defaults to containerd's.
@@ -9,6 +11,10 @@ public struct RegistryOptions: Sendable, Hashable {
     public var plainHTTP: Set<String>
     /// Credentials, by `host[:port][/path]`. An image uses the longest path that contains it. They take precedence over docker's.
     public var logins: [String: Credentials] = [:]
+    /// The addresses of the cluster's containers, to which no registry may refer.
+    package var containerNetwork: IPv4Subnet?
+    /// The `HOME` of credential helpers if this process has none. They keep their caches there.
+    package var helperHome: String?
 
     /// Creates options that default to containerd's and Docker's files.
     public init(

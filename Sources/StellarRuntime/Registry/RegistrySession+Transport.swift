@@ -120,7 +120,7 @@ extension RegistrySession {
             let authorization = await authority.header(for: place)
             var request = isHome ? template : Self.stranger(template, headers)
             request.url = url
-            request.allowsLocalAddresses = isHome || endpoint.isConfigured
+            request.allowsAddress = authority.referrals.check(for: endpoint, isHome: isHome)
             if let authorization { request.headers.append(HTTPHeader("Authorization", authorization)) }
             let step: Step<R>
             do {

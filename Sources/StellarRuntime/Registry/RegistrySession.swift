@@ -39,7 +39,8 @@ package struct RegistrySession: Sendable {
             configs: try RegistryFiles.dockerConfigs(paths),
             lookedIn: paths,
             logins: options.logins,
-            environment: environment,
+            environment: options.helperHome.map { environment.merging(["HOME": $0]) { own, _ in own } } ?? environment,
+            containerNetwork: options.containerNetwork,
             http: http
         )
         self.http = http

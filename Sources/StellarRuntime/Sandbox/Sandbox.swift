@@ -43,6 +43,8 @@ package struct Sandbox: Sendable {
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
     package static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
 
+    /// bwrap has less than 100 kB.
+    private static let maximumLauncherSize = 16 << 20
     private static let systemPaths = ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"]
     /// These preserve all attributes of files. SYS_ADMIN is for extended attributes such as overlayfs's `trusted.*`.
     private static let capabilities = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP", "SYS_ADMIN"]
@@ -87,7 +89,14 @@ package struct Sandbox: Sendable {
         script += " 7<\(ShimPipe.path(filter))"
         if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
         if let channel { script += " 5<\(channel.input.path) 6>\(channel.output.path)" }
-        let launcher = ["/bin/sh", "-c", script, "sh", try HostProgram.path(of: "bwrap"), "--seccomp", "7"]
+        // Ubuntu's AppArmor profile for /usr/bin/bwrap denies its children all capabilities, even as root. It does not apply
+        // to a copy, and one in memory is always current and never within another user's reach.
+        let original = try HostProgram.path(of: "bwrap")
+        let bytes = try Disk.tail(original, bytes: Self.maximumLauncherSize)
+        let copy = CStellar_memory_file(bytes, bytes.count)
+        defer { close(copy) }
+        let program = access(ShimPipe.path(copy), X_OK) == 0 ? ShimPipe.path(copy) : original
+        let launcher = ["/bin/sh", "-c", script, "sh", program, "--seccomp", "7"]
         let command = launcher + options + (try launch?.command ?? [HostProgram.path(of: name)]) + arguments
         let end = try await HostProgram.run(name, command: command, input: [], environment: launch?.environment ?? [:])
         // bwrap fails with status 1, which for tar would only mean that a file has changed.
@@ -143,6 +152,20 @@ package struct Sandbox: Sendable {
 }
 
 extension Sandbox {
+    /// Checks that a program in the sandbox can handle the files of another user, as it must for a database's volume.
+    ///
+    /// - Returns: Why it cannot; nil if it can.
+    package static func failure() async -> String? {
+        let command = ["/bin/sh", "-ec", "cd /tmp; mkdir -m 700 d; chown 999:999 d; touch d/f; rm -r d"]
+        let launch = Launch(setup: "true", options: ["--tmpfs", "/tmp"], command: command, environment: [:])
+        do {
+            let end = try await Sandbox(launch: launch).run("sh", [])
+            return end.status == 0 ? nil : end.reason
+        } catch {
+            return (error as? StellarError)?.message ?? "\(error)"
+        }
+    }
+
     /// Deletes directories of any depth, even if the calling task is cancelled.
     package static func remove(_ paths: [String], describedAs name: String) async throws {
         func isRemoved(_ path: String) -> Bool { Glibc.remove(path) == 0 || errno == ENOENT }

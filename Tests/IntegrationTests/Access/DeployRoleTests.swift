@@ -46,6 +46,41 @@ struct DeployRoleTests {
         }
     }
 
+    @Test func aLoginChoosesNoPrivateRegistryAndNoTagOfOthers() async throws {
+        try await StellarCluster.withBusybox { cluster, node, _ in
+            let deployer = try await Deployer(at: node)
+            for image in ["127.0.0.1:22/a", "localhost:22/a", "10.77.0.254:22/a"] {
+                let file = try node.file("lan.json", shellApp("lan", image, "true"))
+                for command in [
+                    ["deploy", "-f", file], ["deploy", "--dry-run", "-f", file], ["images", "pull", image],
+                    ["run", image, "true"],
+                ] {
+                    let result = try await deployer.run(command)
+                    #expect(
+                        result.status != 0 && result.errors.contains("is not public"),
+                        "\(command): \(result)"
+                    )
+                }
+            }
+
+            let site = try await cluster.push("site", .busybox())
+            let preview = try await cluster.randomImage("preview", bytes: 10)
+            let claimed = "\(site)@\(preview.target.digest)"
+            _ = try await preview.push(to: #require(cluster.registry), "site", tag: "pr")
+            try await requireStatus(
+                deployer.run(["deploy", "-f", node.file("pr.json", shellApp("pr", claimed, "sleep 600"))]),
+                0
+            )
+            for command in [["images", "pull", claimed], ["run", claimed, "true"]] {
+                try await requireStatus(deployer.run(command), 0)
+            }
+            let production = shellApp("prod", site, "sleep 600", #", "pull_policy": "missing""#)
+            try await node.sctl("deploy", "-f", node.file("prod.json", production))
+            try await expectEqual(node.sctl("exec", "pr", "--", "ls", "/data"), "/data\n")
+            try await expectValue(node.run("exec", "prod", "--", "ls", "/data").errors) { $0.contains("No such file") }
+        }
+    }
+
     /// An unkeyed hash would let anyone test guesses of a password in the environment.
     @Test func specHashCannotBeComputedOutsideCluster() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in

@@ -30,7 +30,7 @@ struct ImageDeltaTests {
     private func pushed(by script: String, on host: StellarCluster.Node) async throws -> Pushed {
         let result = try await host.asUser(script + " -o json")
         try #require(result.status == 0, "\(script): \(result)")
-        #expect(result.errors.contains("rsync failed") == script.contains("/rsync"), "\(script): \(result)")
+        #expect(result.errors.contains("rsync failed") == script.contains("hostile/rsync"), "\(script): \(result)")
         return try JSONDecoder().decode(Pushed.self, from: Data(result.output.utf8))
     }
 
@@ -82,12 +82,18 @@ struct ImageDeltaTests {
             for version in 2...3 { try await expectValue(push(version)) { Self.delta.contains($0) } }
             try await expectValue(receivedByPeer() - before) { $0 < Self.size / 3 }
 
-            // A damaged base, a missing one, an rsync that fails, and another app.
+            // A damaged base, a missing one, an rsync like Apple's before and instead of a good one, and another app.
             let damage = "dd if=/dev/zero of=\(node.path(ofBlob: layer)) bs=1M count=1 conv=notrunc"
             try await expectValue(push(4, after: damage)) { (1_000_000..<2_000_000).contains($0) }
             try await expectValue(push(5, after: "rm \(node.path(ofBlob: layer))")) { $0 > Self.size }
-            try await expectValue(push(6, after: "mkdir broken; ln -s /bin/false broken/rsync; PATH=$PWD/broken:$PATH"))
-            { $0 > Self.size }
+            let apple = """
+                mkdir -p apple; PATH=$PWD/apple:$PATH
+                printf '#!/bin/sh\\n[ $1 = --version ] || exec sleep 600\\necho openrsync: protocol version 29' > apple/rsync
+                chmod +x apple/rsync
+                """
+            try await expectValue(push(6, after: apple)) { Self.delta.contains($0) }
+            let alone = "; ln -s /usr/bin/tar apple; PATH=${PATH%%:/usr*}"
+            try await expectValue(push(13, after: apple + alone)) { $0 > Self.size }
             try await expectValue(push(7, app: "bank")) { $0 > Self.size }
             let versions = try await APIClient.connected(to: StellarEndpoint(node.socket)) {
                 try await $0.images.versions(.with { ($0.name, $0.app) = ("web", "bank") }).versions
@@ -98,13 +104,16 @@ struct ImageDeltaTests {
             func substitute(_ source: String) -> String {
                 """
                 mkdir -p hostile; PATH=$PWD/hostile:$PATH
-                printf '#!/bin/bash\\nexec /usr/bin/rsync "${@:1:$#-3}" \(source) node:layer' > hostile/rsync; chmod +x hostile/rsync
+                printf '#!/bin/bash\\n[ $# = 1 ] || set -- "${@:1:$#-3}" \(source) node:layer\\nexec /usr/bin/rsync "$@"' > hostile/rsync; chmod +x hostile/rsync
                 """
             }
             try await expectValue(push(8, after: substitute(node.path(ofBlob: layer)))) { $0 > Self.size }
             try await expectValue(push(9, after: "truncate -s 50M huge; " + substitute("huge"))) { $0 > Self.size }
             try await expectValue(push(10, after: substitute("/etc/passwd /etc/group"))) { $0 > Self.size }
             try await expectValue(push(11, after: substitute("/etc/passwd"))) { $0 > Self.size }
+
+            // A sender that stalls.
+            try await expectValue(push(14, after: substitute("$(sleep 45)"))) { $0 > Self.size }
 
             // The whole layer is wrong too.
             let hostile = try await image(version: 12, in: cluster)

@@ -78,6 +78,43 @@ struct ProxyRequestTests {
         #""basic_auth": {"me": "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"}"#
     }
 
+    /// Caddy's own check would cost over a second of CPU for each of these guesses, even after its client has left.
+    @Test func guessedPasswordsNeverReachCaddysCheck() async throws {
+        try await withLab { lab in
+            let costly = password().replacing(
+                "}",
+                with: #", "slow": "$2a$14$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"}"#
+            )
+            try await lab.deploy("web", ["open.test": "", "locked.test": costly])
+            try await lab.waitFor("http://locked.test/", status: 401)
+            try await expectValue(lab.curl("http://locked.test/", "-u", "me:secret")) { $0.hasSuffix(" 200") }
+            for wrong in ["me:wrong", "nobody:secret"] {
+                try await expectValue(lab.curl("http://locked.test/", "-i", "-u", wrong)) {
+                    $0.hasSuffix(" 401") && $0.contains("Basic realm=")
+                }
+            }
+            let flood = """
+                import base64, http.client, socket
+                def guess(n):
+                    client = socket.create_connection(('127.0.0.1', 80))
+                    client.sendall(b'GET / HTTP/1.1\\r\\nHost: locked.test\\r\\nAuthorization: Basic %s\\r\\n\\r\\n' % base64.b64encode(b'slow:%d' % n))
+                    return client
+                def visit(host, **headers):
+                    client = http.client.HTTPConnection('127.0.0.1', timeout=60)
+                    client.request('GET', '/', headers=dict(headers, Host=host))
+                    return client.getresponse().status
+                for n in range(300): guess(n).close()
+                waiting = [guess(n) for n in range(300, 600)]
+                print(visit('open.test'), visit('locked.test', Authorization='Basic bWU6c2VjcmV0'))
+                statuses = [client.recv(12)[9:] for client in waiting]
+                print(set(statuses) <= {b'401', b'429'}, statuses.count(b'429') > 250)
+                """
+            try await expectValue(lab.node.inside("/usr/bin/python3", "-c", flood)) {
+                $0.output == "200 200\nTrue True\n"
+            }
+        }
+    }
+
     /// The only replica is gone for a moment, and its successor needs another second before it listens.
     @Test func requestsWithBodiesWaitForARestart() async throws {
         try await withLab { lab in

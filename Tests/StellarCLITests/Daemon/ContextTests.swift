@@ -101,7 +101,7 @@ struct ContextTests {
         )
     }
 
-    @Test(.requires(.root, .sshd)) func connectsToDaemonOverSSH() async throws {
+    @Test(.requires(.root, .sshd)) func connectsOverSSHWithoutForwardingAndDespiteTheUsersSettings() async throws {
         let port = try LoopbackPort.free()
         let result = try await shell(
             #"""
@@ -115,17 +115,38 @@ struct ContextTests {
             StrictModes no
             UsePAM no
             PidFile none
+            DisableForwarding yes
+            LogLevel INFO
+            END
+            cat > config <<END
+            RemoteCommand tmux
+            RequestTTY yes
+            ExitOnForwardFailure yes
+            LocalForward \#(port) 127.0.0.1:1
             END
             # The configuration of ssh is that of the user's real home.
-            printf '#!/bin/sh\nexec /usr/bin/ssh -F none -i %s/user -o StrictHostKeyChecking=no -o UserKnownHostsFile=%s/known "$@"\n' \
-                $HOME $HOME > bin/ssh; chmod +x bin/ssh; PATH=$HOME/bin:$PATH
-            $(command -v sshd) -D -f server & trap "kill $!" EXIT
+            printf '#!/bin/sh\nexec /usr/bin/ssh -F %s/config -i %s/user -o StrictHostKeyChecking=no -o UserKnownHostsFile=%s/known "$@"\n' \
+                $HOME $HOME $HOME > bin/ssh; chmod +x bin/ssh; PATH=$HOME/bin:$PATH
+            $(command -v sshd) -D -f server -E $HOME/log & server=$!
+            trap 'kill $(ps -o pid= --ppid $server) $server' EXIT
             until (: < /dev/tcp/127.0.0.1/\#(port)) 2> /dev/null; do sleep 0.05; done
-            $0 --addr ssh://root@127.0.0.1:\#(port)${1#unix://} apps list && echo reached
+            for _ in 1 2 3; do $0 --addr ssh://root@127.0.0.1:\#(port)${1#unix://} apps list > /dev/null && echo reached; done
+            echo logins $(grep -c Accepted log)
+            $0 --addr ssh://root@127.0.0.1:\#(port)/no/daemon apps list; echo status $?
+            sed -i '1s/^/command="echo Please login as the user ubuntu" /' user.pub
+            $0 --addr ssh://root@localhost:\#(port) apps list; echo status $?
+            $0 cluster init root@localhost:\#(port); echo status $?
             $0 --addr ssh://nobody-there@127.0.0.1:\#(port) apps list; echo status $?
             """#
         )
-        #expect(result.output.hasSuffix("reached\nstatus 5\n"), "\(result)")
-        #expect(result.errors.contains("cannot be reached through ssh"), "\(result)")
+        #expect(
+            result.output == "reached\nreached\nreached\nlogins 1\nstatus 5\nstatus 5\nstatus 8\nstatus 5\n",
+            "\(result)"
+        )
+        #expect(
+            result.errors.contains("no daemon responds") && result.errors.contains("cannot be reached through ssh"),
+            "\(result)"
+        )
+        #expect(result.errors.ranges(of: "It said: Please login as the user ubuntu").count == 2, "\(result)")
     }
 }

@@ -99,7 +99,7 @@ struct ProcessTests {
                     $0.hasSuffix(
                         "interrupted; the operation continues on the cluster "
                             + "(see: sctl --addr \(address) why, sctl --addr \(address) events)\n"
-                            + "to cancel a deploy: sctl --addr \(address) rollback APP\n"
+                            + "to cancel the deploy: sctl --addr \(address) rollback example\n"
                     )
                 }
             }

@@ -104,7 +104,7 @@ extension StellarCluster {
             let (containerd, hosts) = state.withLock { ($0.containerd, $0.registryHosts) }
             var arguments = [
                 "server", "--node-name", name, "--bind-addr", address, "--connection-type", "local",
-                "--data-dir", dataDirectory, "--state-dir", stateDirectory,
+                "--data-dir", dataDirectory, "--state-dir", stateDirectory, "--gateway-addr", "\(address):9001",
                 "--containerd-addr", containerd?.address ?? "\(directory)/no-containerd.sock",
             ]
             if containerd != nil { arguments += ["--namespace", containerdNamespace] }

@@ -15,6 +15,8 @@ public struct APIClient: Sendable {
     public let rpc: RPCClient
     /// The options that are applied to every call.
     public var options: RPCCallOptions
+    /// Must succeed before any call that can carry a secret; see `RotationCheck`.
+    var verifyNode: (@Sendable () async throws -> Void)?
 
     /// Creates a client for an existing connection. The client does not close the connection.
     public init(_ rpc: RPCClient, options: RPCCallOptions = .init()) {
@@ -27,15 +29,23 @@ public struct APIClient: Sendable {
         try await call(StellarMethods.Version.version, Google_Protobuf_Empty())
     }
 
+    private func prepare(_ method: RPCMethod) async throws {
+        guard let verifyNode else { return }
+        let isQuery = [.everyone, .role(.view)].contains(MethodAccess.needed(for: method))
+        if !isQuery || method.service == StellarMethods.Dashboard.serviceName { try await verifyNode() }
+    }
+
     func call<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ request: Request
     ) async throws -> Response {
-        try await rpc.unary(method, request, returning: Response.self, options: options)
+        try await prepare(method)
+        return try await rpc.unary(method, request, returning: Response.self, options: options)
     }
 
     /// Makes a call with an empty response.
     func send(_ method: RPCMethod, _ request: some Message) async throws {
+        try await prepare(method)
         _ = try await rpc.unary(method, request, returning: Google_Protobuf_Empty.self, options: options)
     }
 
@@ -44,7 +54,8 @@ public struct APIClient: Sendable {
         _ method: RPCMethod,
         _ body: (RPCTypedCall<Request, Response>) async throws -> Result
     ) async throws -> Result {
-        try await rpc.withCall(method, sending: Request.self, returning: Response.self, options: options, body)
+        try await prepare(method)
+        return try await rpc.withCall(method, sending: Request.self, returning: Response.self, options: options, body)
     }
 
     /// Makes a server streaming call and passes each message to `body` on arrival.
@@ -53,6 +64,7 @@ public struct APIClient: Sendable {
         _ request: some Message,
         _ body: (Response) async throws -> Void
     ) async throws {
+        try await prepare(method)
         try await rpc.serverStreaming(method, request, returning: Response.self, options: options) { responses in
             for try await response in responses { try await body(response) }
         }

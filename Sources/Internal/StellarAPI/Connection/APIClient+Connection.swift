@@ -10,7 +10,7 @@ extension APIClient {
     ///     let apps = try await APIClient.connected(to: .standard()) { try await $0.application.list() }
     ///
     /// If the endpoint lists several nodes, the first to respond is used. For an `ssh://` endpoint, this method
-    /// starts `ssh` to open a tunnel. `body` runs at most once, and is not retried on another node.
+    /// starts `ssh`. `body` runs at most once, and is not retried on another node.
     ///
     /// A saved context learns the cluster's current addresses while `body` runs.
     ///

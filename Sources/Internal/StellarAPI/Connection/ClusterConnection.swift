@@ -84,13 +84,15 @@ package actor ClusterConnection {
         var options = options
         if session.node.localNode != nil { options.metadata.add(NodeCertificate.rootHeader, "1") }
         do {
-            let result = try await body(APIClient(session.node.rpc, options: options))
+            var client = APIClient(session.node.rpc, options: options)
+            client.verifyNode = session.node.verify
+            let result = try await body(client)
             await noteSuccess(of: session)
             return result
         } catch let error as RPCError where error.mayBeNodeFailure {
             await distrust()
-            guard let tunnel = session.node.tunnel, error.connection != nil else { throw error }
-            throw tunnel.host.noResponse
+            guard let relay = session.node.relay, error.connection != nil else { throw error }
+            throw relay.host.noResponse
         }
     }
 

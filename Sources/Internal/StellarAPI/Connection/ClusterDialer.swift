@@ -4,22 +4,25 @@ import StellarCore
 import StellarPlatform
 import StellarRPC
 import SwiftProtobuf
+import Synchronization
 
 /// An open connection to one node.
 struct NodeConnection: Sendable {
     var rpc: RPCClient
-    var tunnel: SSHTunnel?
+    var relay: SSHRelay?
     /// The name of this machine's node, if the connection uses that node's certificate.
     var localNode: String?
     /// The node's list of addresses, if it was requested while connecting.
     var listing: AccessAddressesResponse?
+    /// Runs the ``RotationCheck``, once.
+    var verify: (@Sendable () async throws -> Void)?
 
     /// For the short calls that sctl makes by itself.
     var access: APIClient.Access { APIClient(rpc, options: RPCCallOptions(timeout: .seconds(10))).access }
 
     func close() async {
         await rpc.close()
-        tunnel?.close()
+        relay?.close()
     }
 
     /// Updates the context with the cluster's addresses, and the cluster with the context's SSH addresses.
@@ -38,7 +41,11 @@ struct NodeConnection: Sendable {
         var learned = context.learned
         // A rehearsal accepts the original cluster's logins. Inspecting one must not redirect later commands.
         if isChosenNode, response.rehearsal || learned.isRehearsal { return response }
-        learned.update(with: response, from: tunnel?.host.description ?? rpc.address.description)
+        learned.update(with: response, from: relay?.host.description ?? rpc.address.description)
+        // A stolen node must not make the context forget the nodes that would expose it.
+        if !context.learned.api.allSatisfy(learned.api.contains) {
+            do { try await verify?() } catch { return nil }
+        }
         for (node, host) in learned.addressesToShare(own: context.ownNodes) {
             var request = AccessSetSSHAddressRequest()
             request.node = node
@@ -110,6 +117,41 @@ struct ClusterDialer: Sendable {
 
     /// - Parameter endpoint: A result of ``addingCredentials(to:)``.
     func connect(to endpoint: StellarEndpoint) async throws -> NodeConnection {
+        guard let check = endpoint.rotationCheck else { return try await connectToAny(of: endpoint) }
+        let running = Mutex<Task<Void, any Error>?>(nil)
+        let verify: @Sendable () async throws -> Void = {
+            let task = running.withLock { task in
+                task = task ?? Task { try await check.run(asking: authority) }
+                return task
+            }
+            try await task?.value
+        }
+        let result: Result<NodeConnection, any Error>
+        do { result = .success(try await connectToAny(of: endpoint, ifUntrusted: verify)) } catch {
+            result = .failure(error)
+        }
+        // A node with another CA has prompted the check. A connection that is dropped closes itself.
+        try await running.withLock { $0 }?.value
+        var node = try result.get()
+        if let announced = node.listing?.authority, node.relay != nil, announced != check.authority {
+            await node.close()
+            throw check.failure
+        }
+        if !endpoint.hasOneNode { node.verify = verify }
+        return node
+    }
+
+    /// Asks any server for its CA. The answer is not trusted.
+    private func authority(at address: RPCAddress) async -> AccessAuthorityResponse? {
+        let probe = connection(to: address, tls: .init(skipVerification: true))
+        // A client that is dropped closes itself, so an address that does not respond causes no wait.
+        return try? await probe.access.authority(.init())
+    }
+
+    private func connectToAny(
+        of endpoint: StellarEndpoint,
+        ifUntrusted: (@Sendable () async throws -> Void)? = nil
+    ) async throws -> NodeConnection {
         if let first = endpoint.ssh { return try await connect(through: [first] + endpoint.otherHosts, to: endpoint) }
         if endpoint.isChosenNode {
             var node = connection(to: endpoint.address, tls: endpoint.tls)
@@ -121,7 +163,10 @@ struct ClusterDialer: Sendable {
             return try await race(addresses.map(\.description), of: endpoint, headStart: Self.tlsHeadStart) {
                 // The handshake proves that the node belongs to the cluster. A client that is dropped closes itself.
                 var node = connection(to: addresses[$0], tls: endpoint.tls)
-                try await node.rpc.connect()
+                do { try await node.rpc.connect() } catch let error as RPCError where error.tls?.code == .untrusted {
+                    try await ifUntrusted?()
+                    throw error
+                }
                 if addresses.count > 1 { node.listing = try? await node.access.addresses() }
                 return node
             }
@@ -173,25 +218,30 @@ struct ClusterDialer: Sendable {
     private func connect(through hosts: [SSHHost], to endpoint: StellarEndpoint) async throws -> NodeConnection {
         do {
             return try await race(hosts.map(\.description), of: endpoint, headStart: Self.sshHeadStart) {
-                try await tunnel(to: hosts[$0], of: endpoint, mayPrompt: $0 == 0)
+                try await connect(over: hosts[$0], of: endpoint, mayPrompt: $0 == 0)
             }
         } catch let lost as StaggeredRace<NodeConnection>.Lost {
             // Only one ssh at a time can ask for a password or about a host key.
             for (host, error) in zip(hosts, lost.errors).dropFirst() where isatty(STDERR_FILENO) == 1 {
                 guard (error as? StellarError)?.code == .unauthenticated else { continue }
-                if let node = try? await tunnel(to: host, of: endpoint, mayPrompt: true) { return node }
+                if let node = try? await connect(over: host, of: endpoint, mayPrompt: true) { return node }
             }
+            if let denial = lost.errors.first as? StellarError, denial.code == .permissionDenied { throw denial }
             throw StellarError(.unavailable, Self.reasons(lost.errors))
         }
     }
 
-    private func tunnel(to host: SSHHost, of endpoint: StellarEndpoint, mayPrompt: Bool) async throws -> NodeConnection
-    {
-        let opened = try await SSHTunnel.open(host, mayPrompt: mayPrompt)
-        var node = connection(to: .unix(path: opened.socket), tls: nil)
-        node.tunnel = opened
+    private func connect(
+        over host: SSHHost,
+        of endpoint: StellarEndpoint,
+        mayPrompt: Bool
+    ) async throws -> NodeConnection {
+        let relay = try await SSHRelay(to: host, mayPrompt: mayPrompt)
+        var dialer = self
+        dialer.configuration.openSocket = { try await relay.nextSocket() }
+        var node = dialer.connection(to: .unix(path: host.socket), tls: nil)
+        node.relay = relay
         guard let name = endpoint.contextName else { return node }
-        // A tunnel accepts the connection even if the daemon is down, so only a call can tell.
         do {
             node.listing = try await node.access.addresses()
         } catch {
@@ -229,7 +279,7 @@ struct ClusterDialer: Sendable {
 }
 
 extension SSHHost {
-    /// The error for a tunnel that has opened, but through which a call fails.
+    /// The error for a server that accepts the login, but whose daemon does not respond.
     var noResponse: StellarError {
         StellarError(.unavailable, "no daemon responds at \(self) (on that server, see: systemctl status stellar)")
     }

@@ -11,6 +11,8 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
 
     /// The cluster's ID. It is empty before the first connection.
     var cluster = ""
+    /// The cluster's CA certificate at the first connection. No node can change it.
+    var authority = ""
     var isRehearsal = false
     /// The API or SSH address that worked last.
     var last: String?
@@ -33,6 +35,7 @@ struct LearnedAddresses: Codable, Sendable, Equatable {
         api = listed.firstDistinct(Self.maximumCandidates)
         domains = response.domains.filter(\.isPlainHost).firstDistinct(Self.maximumDomains)
         cluster = String(decoding: response.cluster.utf8.prefix(64), as: UTF8.self)
+        if authority.isEmpty { authority = CertificateAuthority(announced: response.authority).certificate }
         isRehearsal = response.rehearsal
         last = source
         let nodes = response.nodes.filter { $0.name.utf8.count < 256 }.prefix(Self.maximumNodes)

@@ -8,6 +8,8 @@ package struct LoginFile: Sendable, Equatable {
     package var addresses: [RPCAddress]
     /// DNS names that may still lead to the cluster after all of its nodes were replaced.
     var domains: [String]
+    /// The CA's certificate, which follows the client's.
+    var authority: String
 
     /// The maximum file size. It is enough for three certificates, a key, and the addresses of several hundred nodes.
     package static let maximumBytes = 64 << 10
@@ -44,6 +46,10 @@ package struct LoginFile: Sendable, Equatable {
             return nil
         }
         self.cluster = cluster
+        let starts = lines.indices.filter { lines[$0].starts(with: "-----BEGIN CERTIFICATE-----".utf8) }
+        let block =
+            starts.dropFirst().first.map { lines[$0...].prefix { !$0.starts(with: "-----BEGIN PRIVATE".utf8) } } ?? []
+        authority = String(decoding: block.flatMap { $0 + [UInt8(ascii: "\n")] }, as: UTF8.self)
         domains = values(Self.domainMark)
         // A Unix socket has no TLS, so it could not prove which cluster it leads to.
         addresses = values(Self.addressMark).compactMap { RPCAddress($0) }.filter { $0.authority == $0.description }

@@ -98,6 +98,13 @@ package struct SavedContext: Sendable {
         try remember(addresses)
     }
 
+    /// Lets the next connection learn the CA, after this machine has had it replaced.
+    package func forgetAuthority() throws(StellarError) {
+        var addresses = learned
+        addresses.authority = ""
+        try remember(addresses)
+    }
+
     /// Forgets what a context has learned, including the ID of its cluster.
     package static func forgetCluster(of name: String) {
         if let folder { unlink("\(folder)/addresses/\(name)") }

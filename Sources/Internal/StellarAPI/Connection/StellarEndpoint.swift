@@ -28,11 +28,15 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     private(set) var otherHosts: [SSHHost] = []
 
     /// The saved context that learns addresses from the connection.
-    private(set) var contextName: String?
+    package private(set) var contextName: String?
     /// The ID of the cluster that an SSH host must belong to; empty to accept any.
     private(set) var cluster = ""
     /// Whether the context is that of a rehearsed restore; nil before its first connection.
     private(set) var isRehearsal: Bool?
+    /// nil unless the endpoint is a login, or a context that knows its CA.
+    private(set) var rotationCheck: RotationCheck?
+    /// Whether the cluster is known to have no other node to ask.
+    private(set) var hasOneNode = false
     /// Whether the user asked for this particular node.
     private(set) var isChosenNode = true
     /// The name of this machine's node, if ``tls`` has that node's certificate.
@@ -142,6 +146,15 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
             tls: LoginFile.tls(login.cluster, path: path)
         )
         endpoint.isChosenNode = false
+        endpoint.rotationCheck = RotationCheck(
+            authority: login.authority,
+            addresses: (addresses + login.addresses).firstDistinct(.max),
+            failure: StellarError(
+                .unauthenticated,
+                "this login has ended, because the cluster's CA was replaced. Ask an admin for a new login file, and run: "
+                    + "\(Remedy("login"))"
+            )
+        )
         return endpoint
     }
 
@@ -160,7 +173,20 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
             endpoint.otherHosts = Array(hosts.dropFirst())
             endpoint.cluster = learned.cluster
             endpoint.isChosenNode = false
+            let add = Remedy("context", "add", context.name, "ssh://USER@HOST")
+            endpoint.rotationCheck = learned.authority.nonEmpty.map {
+                RotationCheck(
+                    authority: $0,
+                    addresses: learned.api.compactMap { RPCAddress($0) },
+                    failure: StellarError(
+                        .unauthenticated,
+                        "the cluster's CA was replaced, so this context may lead to a stolen node. Ask the admin who "
+                            + "replaced it which nodes remain, and run: \(add)"
+                    )
+                )
+            }
         }
+        endpoint.hasOneNode = learned.members.count == 1
         endpoint.contextName = context.name
         if !learned.cluster.isEmpty { endpoint.isRehearsal = learned.isRehearsal }
         return endpoint

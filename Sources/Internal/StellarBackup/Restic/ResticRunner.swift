@@ -202,6 +202,7 @@ struct ResticRunner: Sendable {
         switch url {
         case .s3:
             client.hasNetwork = true
+            client.environment.merge(OutboundProxy.environment) { own, _ in own }
             for key in [StorageURL.Credential.accessKey, .secretKey, .region] {
                 client.environment[key.rawValue] = credential(key)
             }

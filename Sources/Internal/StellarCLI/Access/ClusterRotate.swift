@@ -1,14 +1,15 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
+import SwiftProtobuf
 
 struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rotate",
         abstract: "Replace the cluster's CA, gossip key, proxy CA and database keys.",
-        usage: "sctl [global options] cluster rotate [--gossip-key]",
+        usage: "sctl [global options] cluster rotate [--force | --gossip-key]",
         discussion: """
-            Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
+            Run this after removing a node, or if someone may have copied a node's keys. All \
             logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
             the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
             key. Backups are paused until you run 'sctl backups setup' again, because removed nodes know their password.
@@ -16,20 +17,38 @@ struct ClusterRotate: Verb {
     )
 
     static let summary = "the cluster has a new CA, gossip key, proxy CA and database keys"
-    static let backupAdvice = "if you use backups, they are paused until you run: \(Remedy("backups", "setup", "URL"))"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Flag(help: "Replace only the gossip key. Logins keep working, and nodes may be down.")
     var gossipKey = false
 
+    @Flag(help: "Go ahead while nodes are offline. They keep their apps and data, and rejoin with 'sctl node add'.")
+    var force = false
+
     func run() async throws {
         if gossipKey {
             try await withClient { try await $0.access.changeGossipKey() }
             return report("", "rotated", "the cluster has a new gossip key")
         }
-        try await withClient { try await $0.access.changeAuthority() }
-        report("", "rotated", Self.summary)
-        console.note(Self.backupAdvice)
+        try await rotateAuthority(isForced: force) { report("", "rotated", Self.summary) }
+    }
+}
+
+extension Verb {
+    /// Replaces the cluster's CA, and says what is left to do.
+    ///
+    /// - Parameter announce: Reports the success.
+    func rotateAuthority(isForced: Bool, announce: () -> Void) async throws {
+        let context = try globals.endpoint().contextName
+        let steps = try await withClient { client in
+            // This call verifies the node. After it, even a rotation that fails may have changed the CA.
+            _ = try await client.access.status()
+            defer { try? context.map(SavedContext.named)?.forgetAuthority() }
+            return try await client.access.changeAuthority(.with { $0.force = isForced }).steps
+        }
+        announce()
+        console.note("If the old keys were stolen, do the following in this order:")
+        for (index, step) in steps.enumerated() { console.note("\(index + 1). \(step)".singleLine) }
     }
 }

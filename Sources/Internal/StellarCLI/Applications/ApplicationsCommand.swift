@@ -33,8 +33,11 @@ extension Verb {
             for warning in report.warnings { console.warn(warning) }
             if printsResult, globals.output == .json { console.print(report.jsonText(indent: 1)) }
         }
+        let farewell =
+            ["interrupted; the operation continues on the cluster (see: \(Remedy("why")), \(Remedy("events")))"]
+            + (app.map { ["to cancel the deploy: \(Remedy("rollback", $0))"] } ?? [])
         do {
-            let result = try await reporter.run(outlivesUs: true) {
+            let result = try await reporter.run(farewell: farewell) {
                 try await command { reporter.report(ProgressEvent($0)) }
             }
             reporter.printWaiting()

@@ -93,6 +93,7 @@ struct Failure: Error, Equatable, JSONMessage {
             case .notFound: .notFound
             case .unavailable: .unavailable
             case .aborted: .conflict
+            case .unauthenticated, .permissionDenied: .denied
             default: .failure
             }
         return Failure(error.problems.map(\.singleLine), status: status)

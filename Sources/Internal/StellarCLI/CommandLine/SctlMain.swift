@@ -12,7 +12,6 @@ package enum SctlMain {
         FileBytes.openStandardDescriptors()
         // With `sctl … | head`, a write to the closed pipe returns an error instead of killing the process.
         signal(SIGPIPE, SIG_IGN)
-        SSHTunnel.keepAllOpen()
         MainThread.run {
             let status = await run(arguments: Array(CommandLine.arguments.dropFirst()), console: .standard)
             // `_exit` skips OpenSSL's slow exit handler.

@@ -136,7 +136,7 @@ extension ImageTool {
                 }
                 isConnected = true
                 var configuration = RPCClientConfiguration()
-                configuration.connectedSocket = socket
+                configuration.openSocket = { dup(socket) }
                 let client = RPCClient(address: .unix(path: program.name), configuration: configuration)
                 archive = try? await image(from: Self.blob(digest, from: client), over: versions) {
                     try await Self.blob($0, from: client)

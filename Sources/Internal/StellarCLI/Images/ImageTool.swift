@@ -3,6 +3,7 @@ import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
+import StellarTransfer
 
 /// The user's Docker, Podman or Buildah.
 struct ImageTool {
@@ -25,9 +26,12 @@ struct ImageTool {
         let tools = names.map(Program.init).filter(\.isInstalled).map { Self(program: $0) }
         guard tools.isEmpty else { return tools }
         guard names.count > 1 else { throw Failure("STELLAR_BUILDER is \(quoted(names[0])), which is not installed") }
-        throw Failure(
-            "this needs Docker, Podman or Buildah on this machine; install one, for example with: apt install buildah"
-        )
+        #if os(macOS)
+        let advice = "install Docker Desktop, OrbStack or Podman Desktop"
+        #else
+        let advice = "install one, for example with: apt install buildah"
+        #endif
+        throw Failure("this needs Docker, Podman or Buildah on this machine; \(advice)")
     }
 
     /// The first tool that works. Docker, for example, is often installed without a running daemon.
@@ -144,23 +148,27 @@ struct ImageTool {
         }
     }
 
-    /// Selects the Dockerfile, and keeps the cache of Podman and Buildah from using old values of build arguments.
+    /// Selects the Dockerfile and the ignore file, and keeps the cache of Podman and Buildah from using old values of build
+    /// arguments.
     private func fileOptions(for build: ServiceBuild, in directory: String, isChecked: Bool) throws -> [String] {
-        func option(forText text: String) throws -> [String] {
-            try text.write(toFile: "\(directory)/Dockerfile", atomically: false, encoding: .utf8)
-            return ["--file=\(directory)/Dockerfile"]
-        }
-        let named = build.settings.dockerfile.map { ["--file=\($0)"] } ?? []
-        let plain = try build.settings.inlineDockerfile.map(option) ?? named
         let needsLabels = !isDocker && build.dockerfile?.contents.hasArguments ?? !build.settings.args.isEmpty
         let labelled = needsLabels ? build.dockerfile?.contents.withArgumentLabels : nil
         let cache = needsLabels && labelled == nil ? ["--no-cache"] : []
-        guard let (path, contents) = build.dockerfile,
-            let text = labelled ?? (isChecked ? contents.normalizedText : nil)
-        else { return plain + cache }
-        let candidates = path.map { ["\($0).containerignore", "\($0).dockerignore"] } ?? []
-        let ignored = candidates.filter { (path: String) in access(path, F_OK) == 0 }.prefix(1)
-        return try option(forText: text) + cache + ignored.map { "--ignorefile=\($0)" }
+        guard let (path, contents) = build.dockerfile else {
+            return (build.settings.dockerfile.map { ["--file=\($0)"] } ?? []) + cache
+        }
+        let copy = "\(directory)/Dockerfile"
+        let text = labelled ?? (isChecked ? contents.normalizedText : nil) ?? build.settings.inlineDockerfile
+        try (text.map { Data($0.utf8) } ?? Data(contentsOf: URL(filePath: path ?? ""))).write(to: URL(filePath: copy))
+        // BuildKit reads the ignore file beside the Dockerfile. Docker's legacy builder reads only the context's.
+        let endings = (isDocker ? [] : [".containerignore"]) + [".dockerignore"]
+        let candidates = [path, build.settings.context + "/"].compactMap(\.self).flatMap { start in
+            endings.map { start + $0 }
+        }
+        let own = candidates.lazy.compactMap { try? FileBytes.read($0, limit: AppFile.maximumSize) }.first ?? []
+        let clutter = LocalNames.clutterPatterns.map { "\n**/\($0)" }.joined()
+        try Data(own + clutter.utf8).write(to: URL(filePath: "\(copy).dockerignore"))
+        return ["--file=\(copy)"] + cache + (isDocker ? [] : ["--ignorefile=\(copy).dockerignore"])
     }
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy

@@ -39,7 +39,7 @@ struct ImagesPull: Verb {
         let reporter = ProgressReporter(console: console, mode: progress.progress)
         try await withClient(limit: nil) { client in
             let request = ImagesPullRequest.with { ($0.image, $0.snapshotter) = (image, snapshotter) }
-            try await reporter.run(outlivesUs: false) {
+            try await reporter.run {
                 try await client.images.pull(request) { reporter.report(ProgressEvent($0)) }
             }
         }

@@ -55,6 +55,15 @@ final class ClusterHosts {
         }
     }
 
+    /// Whether a host is a node that was offline while the cluster's CA was replaced.
+    func hasMissedRotation(_ host: HostDescription) async throws -> Bool {
+        guard !host.belongs(to: cluster), try await isMember(host.nodeName) else { return false }
+        let earlier = try await command.withClient(endpoint ?? context.endpoint()) {
+            try await $0.access.authority(.init())
+        }
+        return earlier.replaced.contains { host.belongs(to: Digest.sha256(Array($0.certificate.utf8)).hexadecimal) }
+    }
+
     /// Whether a node was admitted and not removed, even if no node that is up has ever seen it.
     func isMember(_ node: String) async throws -> Bool {
         if nodes.contains(where: { $0.id == node }) { return true }

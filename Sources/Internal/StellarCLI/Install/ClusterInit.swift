@@ -89,7 +89,8 @@ struct ClusterInit: Verb {
         try SavedContext.use(previous ?? name)
         if let storage { return try await restore(from: storage, with: installer, context: name) }
         try SavedContext.use(name)
-        try await noteProblems(in: name)
+        try await withClient(.context(name)) { _ = try await $0.version() }
+        try installer.noteProblems()
         let (outcome, text) =
             if installer.isNew { ("created", "Created a cluster on \(node)") } else if installer.isRepaired {
                 ("repaired", "Repaired \(node)")
@@ -102,11 +103,6 @@ struct ClusterInit: Verb {
         let options = StellarEndpoint.socket == nil ? [] : ["--context", name]
         console.note("Next, in a directory with a compose file: \(Remedy(arguments: options + ["deploy"]))".singleLine)
         console.note("To add another server: \(Remedy(arguments: options + ["node", "add", "USER@HOST"]))".singleLine)
-    }
-
-    private func noteProblems(in context: String) async throws {
-        let health = try await withClient(.context(context)) { try await $0.health.health() }
-        for problem in health.problems { console.note("Warning: \(problem)".singleLine) }
     }
 
     private func restore(from storage: BackupStorage, with installer: NodeInstaller, context: String) async throws {
@@ -124,7 +120,7 @@ struct ClusterInit: Verb {
             throw failure
         }
         if !rehearsal { try SavedContext.use(context) }
-        try? await noteProblems(in: context)
+        try? installer.noteProblems()
         let notes = nextSteps(address: installer.address) + [Self.destination(restored: context)]
         guard result.notRunning.isEmpty else {
             throw Failure(

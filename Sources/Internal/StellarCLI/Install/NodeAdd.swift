@@ -37,6 +37,7 @@ struct NodeAdd: Verb {
         // Connecting tells the cluster the new SSH address.
         try? await withClient { _ in }
         let installer = enrollment.installer
+        try installer.noteProblems()
         if enrollment.isReconnected {
             return report(
                 installer.name,
@@ -82,6 +83,7 @@ private struct Enrollment {
     private(set) var installer: NodeInstaller
     private(set) var overlay: String
     private(set) var isReconnected = false
+    private let hasMissedRotation: Bool
     /// The messages about ports that the user has seen.
     private var listedPorts: Set<String> = []
 
@@ -92,7 +94,8 @@ private struct Enrollment {
         let installer = try NodeInstaller(command.options)
         self.hosts = hosts
         self.installer = installer
-        if !installer.isNew { try await Self.checkMembership(of: installer, in: hosts) }
+        hasMissedRotation = installer.isNew ? false : try await hosts.hasMissedRotation(installer.facts)
+        if !installer.isNew, !hasMissedRotation { try await Self.checkMembership(of: installer, in: hosts) }
         if installer.isNew, hosts.nodes.contains(where: { $0.id == installer.name }) {
             let name = installer.name
             let advice =
@@ -146,19 +149,23 @@ private struct Enrollment {
             peer = entry?.name
             try await confirmPorts()
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
-            installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
-                try await $0.access.createToken(lifetime: .seconds(3600), uses: 1).text
-            }
+            try await addJoinToken()
         } else {
             installer.configuration.stopUsingForward()
             installer.setAddress(nil)
             try installer.findPublicAddress()
             try await confirmPorts()
+            if hasMissedRotation { entry = try await prepareReadmission() }
         }
         installer.noteAddresses()
         if let entry, entry.isHidden { try await introduceOverSSH(to: entry) }
         try installer.start()
         try context.setHost(installer.host.target, of: installer.name)
+        if hasMissedRotation, let entry {
+            try await waitForContact(with: entry)
+            installer.configuration["PeerCredential"] = nil
+            isReconnected = true
+        }
         installer.configuration["JoinToken"] = nil
         try installer.save()
         if !installer.isNew, overlay == "wireguard" {
@@ -167,6 +174,33 @@ private struct Enrollment {
         }
         if let peer { try await connectContainers(to: peer) }
         if installer.isNew { try await explainGroup() }
+    }
+
+    private mutating func addJoinToken() async throws {
+        installer.configuration["JoinToken"] = try await command.withClient(context.endpoint()) {
+            try await $0.access.createToken(lifetime: .seconds(3600), uses: 1).text
+        }
+    }
+
+    /// Makes a node with an old CA ask to join at its next start. Its containers keep running, and it keeps its data.
+    private mutating func prepareReadmission() async throws -> Peer {
+        console.note("\(installer.name) missed a rotation of the cluster's CA, and gets a new identity".singleLine)
+        guard let peer = overlay == "wireguard" ? try findTunnelPeer() : try findDirectPeer() else {
+            throw Failure(
+                "\(installer.name) cannot reach any node that is up",
+                status: .unavailable,
+                notes: [PortProbe.advice]
+            )
+        }
+        // Its other peers may include the stolen node.
+        let name = overlay == "wireguard" ? try peer.host.facts().configuration.publicName : nil
+        installer.configuration.setPeer(peer.address, name: name)
+        installer.configuration["PeerCredential"] = try await hosts.credential(of: peer.name)
+        try await addJoinToken()
+        // Without the token and the peer, a node that has no identity would create a cluster.
+        try installer.save()
+        try installer.host.run("retire_identity")
+        return peer
     }
 
     /// Waits until the new node has chosen its group, and says what will run on it.

@@ -37,7 +37,7 @@ struct NodeConfiguration: Equatable {
     /// The daemon's ports and their purposes, for the user.
     var portSummary: String {
         let gateway =
-            (self["GatewayAddress"] ?? ":9001").split(separator: ":").last.map { "\($0)/tcp (HTTP API), " } ?? ""
+            self["GatewayAddress"]?.split(separator: ":").last.map { "\($0)/tcp (HTTP API), " } ?? ""
         return "\(apiPort)/tcp (API), \(gateway)and \(Self.gossipPort) or \(wireguardPort)/udp (between nodes)"
     }
 

@@ -226,6 +226,11 @@ struct NodeInstaller {
         try host.run("start", [isChanged ? "restart" : "start"])
     }
 
+    /// Shows what is wrong with the host or its daemon.
+    func noteProblems() throws {
+        for line in try host.run("doctor").split(separator: "\n") { console.note(String(line).singleLine) }
+    }
+
     /// Writes the configuration, if it has changed, without restarting the daemon.
     mutating func save() throws {
         guard configuration != installed else { return }

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -28,8 +29,10 @@ struct Release {
     ///
     /// - Throws: ``Failure`` if a file is missing, incomplete or not signed with ``key``.
     func download(_ architecture: NodeBinary.Architecture) throws -> NodeBinary {
-        let directory = try SSHHost.makeControlDirectory()
-        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try ScratchDirectory.with { try download(architecture, into: $0) }
+    }
+
+    private func download(_ architecture: NodeBinary.Architecture, into directory: String) throws -> NodeBinary {
         let name = "stellar-\(BuildInformation.version)-linux-\(architecture)"
         let archive = "\(name).tar.gz"
         Console.current.note("Downloading \(url)/\(archive)".singleLine)

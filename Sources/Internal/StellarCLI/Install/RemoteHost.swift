@@ -7,8 +7,6 @@ import StellarPlatform
 ///
 /// It uses the system's `ssh` with the user's configuration. All commands share one connection, so the user logs in once.
 final class RemoteHost {
-    /// The exit status of ssh for its own errors (ssh(1)).
-    private static let connectionFailed = 255
     /// The exit status of the script's command `upload` if its input stalls or ends early.
     private static let uploadIncomplete = 3
 
@@ -23,10 +21,16 @@ final class RemoteHost {
     /// The connection that carries this one, and must stay open as long.
     private var jump: RemoteHost?
     private var options: [String] = []
+    private var usesUsersConnection = false
 
     private init(_ target: SSHHost) throws {
         self.target = target
-        controlDirectory = try SSHHost.makeControlDirectory()
+        // The path of a Unix socket must be short.
+        var template = Array("/tmp/sctl-XXXXXX".utf8CString)
+        guard mkdtemp(&template) != nil else {
+            throw Failure("cannot create a directory in /tmp on this machine: \(String(cString: strerror(errno)))")
+        }
+        controlDirectory = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
     /// Connects to a host and uploads the script. If sudo needs a password, this asks for it.
@@ -44,10 +48,14 @@ final class RemoteHost {
         host.jump = jump
         host.options = options
         if let jump {
-            let words = jump.arguments.map(\.shellQuoted).joined(separator: " ").replacing("%", with: "%%")
-            host.options += ["-o", "ProxyCommand=ssh -W %h:%p \(words)"]
+            let words = (jump.arguments + [SSHHost.relayCommand(to: [])]).map(\.shellQuoted).joined(separator: " ")
+            host.options += ["-o", "ProxyCommand=ssh \(words.replacing("%", with: "%%")) %h %p"]
         }
+        host.usesUsersConnection = host.options.isEmpty && target.hasUsersConnection
         let user = try host.lastLine(of: "id -u")
+        guard UInt32(user) != nil else {
+            throw Failure("\(host.name) \(SSHHost.refusal(saying: user.singleLine.nonEmpty))", status: .denied)
+        }
         // The path is passed to the remote shell, so accept only the form that mktemp produces.
         let directory = try host.lastLine(of: "mktemp -d /tmp/stellar.XXXXXXXX")
         guard directory.wholeMatch(of: #//tmp/stellar\.[A-Za-z0-9]{8}/#) != nil else {
@@ -63,7 +71,7 @@ final class RemoteHost {
         // Without the shared connection, this would ask for a login again.
         let reuse = ["-o", "ControlMaster=no", "-o", "ProxyCommand=false"] + arguments
         if let directory { _ = try? Program("ssh").run(reuse + ["rm -rf \(directory)"], isQuiet: true) }
-        _ = try? Program("ssh").run(["-O", "exit"] + arguments, isQuiet: true)
+        if !usesUsersConnection { _ = try? Program("ssh").run(control("exit"), isQuiet: true) }
         unlink("\(controlDirectory)/ssh")
         unlink(forwardSocket)
         rmdir(controlDirectory)
@@ -101,11 +109,11 @@ final class RemoteHost {
     }
 
     func cancelAPIForward(port: Int) {
-        _ = try? Program("ssh").run(["-O", "cancel"] + remoteForward(port: port) + arguments, isQuiet: true)
+        _ = try? Program("ssh").run(control("cancel", remoteForward(port: port)), isQuiet: true)
     }
 
     private func forward(_ option: [String]) throws {
-        if try Program("ssh").run(["-O", "forward"] + option + arguments) { return }
+        if try Program("ssh").run(control("forward", option)) { return }
         throw Failure("\(name): cannot forward a port; set AllowTcpForwarding to yes in its sshd_config")
     }
 
@@ -179,9 +187,14 @@ final class RemoteHost {
     }
 
     private var arguments: [String] {
-        ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m"]
-            + compression + options
-            + target.arguments
+        let own = ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m"]
+        return (usesUsersConnection ? ["-o", "ControlMaster=no"] : own) + compression + options + target.arguments
+    }
+
+    /// The arguments that send a command to the shared connection. It must not apply the forwards of the user's configuration.
+    private func control(_ command: String, _ forward: [String] = []) -> [String] {
+        ["-O", command, "-o", "ClearAllForwardings=no"] + (usesUsersConnection ? [] : ["-F", "none"]) + forward
+            + arguments
     }
 
     private func ssh(_ command: String, input: [UInt8] = []) throws -> (status: Int, output: String) {
@@ -192,7 +205,7 @@ final class RemoteHost {
             failure.notes = ["The current step may still finish on \(name). It is safe to run this command again."]
             throw failure
         }
-        guard result.status == Self.connectionFailed else { return result }
+        guard result.status == SSHHost.connectionFailedStatus else { return result }
         let message =
             directory == nil
             ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name)\" works"

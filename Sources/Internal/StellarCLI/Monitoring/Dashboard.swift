@@ -119,7 +119,9 @@ private final class Tunnel: Sendable {
     func use(_ node: APIClient, onConnect: () -> Void) async throws {
         _ = try await node.version()
         let (connections, continuation) = AsyncStream.makeStream(of: ForwardedConnection.self)
-        async let _ = Self.forward(connections, through: APIClient(node.rpc))
+        var client = node
+        client.options = RPCCallOptions()
+        async let _ = Self.forward(connections, through: client)
         current.withLock { $0 = continuation }
         onConnect()
         while true {

@@ -8,7 +8,7 @@ struct Metrics: Verb {
         abstract: "Print a node's metrics in the Prometheus format.",
         usage: "sctl [global options] metrics [--node <node>]",
         discussion: """
-            Prometheus can scrape the same metrics from https://NODE:9001/metrics. See Docs/Guides/Monitoring.md.
+            Prometheus can scrape the same metrics from a node's HTTP API. See Docs/Guides/Monitoring.md.
 
             EXAMPLES:
               sctl metrics --node node-2

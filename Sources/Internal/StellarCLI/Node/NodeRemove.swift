@@ -47,7 +47,7 @@ struct NodeRemove: Verb {
     @Flag(
         help: ArgumentHelp(
             "Skip the checks for domains, standby copies and relays. With --gone, revoke the node's key even if it is "
-                + "running. Its containers keep running."
+                + "running. Its containers keep running. With --rotate, do not wait for nodes that are offline."
         )
     )
     var force = false
@@ -265,9 +265,7 @@ struct NodeRemove: Verb {
         }
         // A rotation ends this login, so it comes last. An app that cannot move must not prevent it.
         if rotate || result.didRevokeKey && confirmRotation(after: node) {
-            try await withClient { try await $0.access.changeAuthority() }
-            console.note(ClusterRotate.summary)
-            console.note(ClusterRotate.backupAdvice)
+            try await rotateAuthority(isForced: force) { console.note(ClusterRotate.summary) }
         }
         if let error = result.followUpError { throw error }
     }
@@ -289,7 +287,7 @@ struct NodeRemove: Verb {
 
     private func confirmRotation(after node: String) -> Bool {
         console.note(
-            "\(node) still has the keys of the cluster's CA and the proxy's CA. To replace them: \(Remedy("cluster", "rotate"))"
+            "\(node) still has the keys of the cluster's CA and the proxy's CA, and the logins that it granted stay valid. To end them: \(Remedy("cluster", "rotate"))"
         )
         return console.isInteractive && console.confirm("Rotate now? All logins and tokens will stop working.")
     }

@@ -17,14 +17,11 @@ enum Interruption {
     ///
     /// - Parameters:
     ///   - hidesCursor: Whether the progress display has hidden the cursor.
-    ///   - outlivesUs: Whether the daemon continues the work after sctl exits.
-    static func watch(hidesCursor: Bool, outlivesUs: Bool) {
+    ///   - farewell: The lines that say what becomes of the work.
+    static func watch(hidesCursor: Bool, farewell: [String]) {
         // This also initializes the lazy statics, which would not be safe in a signal handler.
         self.hidesCursor.store(hidesCursor, ordering: .relaxed)
-        let advice =
-            "interrupted; the operation continues on the cluster (see: \(Remedy("why")), \(Remedy("events")))\n"
-            + "to cancel a deploy: \(Remedy("rollback", "APP"))\n"
-        prepare(farewell: outlivesUs ? advice : "")
+        prepare(farewell: farewell.map { $0 + "\n" }.joined())
         for number in signals {
             signal(number) { number in
                 // Only async-signal-safe functions may be called here; see signal-safety(7).

@@ -62,12 +62,12 @@ final class ProgressReporter: Sendable {
 
     /// Runs `work` and keeps the display up to date until it finishes.
     ///
-    /// Set `outlivesUs` if the daemon continues the work when sctl is interrupted.
+    /// - Parameter farewell: The lines to print if sctl is interrupted.
     func run<Result: Sendable>(
-        outlivesUs: Bool,
+        farewell: [String] = [],
         _ work: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
-        Interruption.watch(hidesCursor: form == .terminal, outlivesUs: outlivesUs)
+        Interruption.watch(hidesCursor: form == .terminal, farewell: farewell)
         defer { Interruption.unwatch() }
         guard form == .terminal else { return try await work() }
         console.writeError(TerminalPainter.hideCursor)

@@ -100,12 +100,13 @@ struct Copy: Verb {
         return name.isEmpty || name == "." || name == ".." ? (String(path), ".") : (folder, String(name))
     }
 
-    /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive. Without the variable, the
-    /// tar of macOS would add `._*` files. Without `./`, it would read a name that starts with `@` as another archive.
+    /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive. By default, the tar of
+    /// macOS adds `._*` files and extended attributes. Without `./`, it would read a name that starts with `@` as another archive.
     /// For a missing file it writes an empty archive, so that the receiving tar does not complain.
     private static let pack = #"""
         [ -e "$0/$1" ] || [ -L "$0/$1" ] || { head -c 10240 /dev/zero; exit \#(missingStatus); }
-        export COPYFILE_DISABLE=1; exec tar -cf - -C "$0" "./$1"
+        case $(tar --version 2> /dev/null) in bsdtar*) plain=--no-xattrs ;; *) plain= ;; esac
+        export COPYFILE_DISABLE=1; exec tar -cf - $plain -C "$0" "./$1"
         """#
     /// `EX_NOINPUT`, which neither sh nor tar uses.
     private static let missingStatus = 66

@@ -27,7 +27,9 @@ struct AccessService: Sendable {
         [
             .unary(StellarMethods.Access.authority) { (_: Google_Protobuf_Empty, _) in
                 var response = AccessAuthorityResponse()
-                response.certificate = try parts.identity.authority.certificate
+                let authority = try parts.identity.authority
+                response.certificate = authority.certificate
+                response.replaced = parts.records.notices(before: authority)
                 response.cluster = parts.identity.own.cluster
                 return response
             },
@@ -92,7 +94,7 @@ struct AccessService: Sendable {
             .unary(StellarMethods.Access.changeGossipKey) { (_: Google_Protobuf_Empty, _) in
                 try await parts.gossipKeys.change()
             },
-            .unary(StellarMethods.Access.changeAuthority) { (_: Google_Protobuf_Empty, caller) in
+            .unary(StellarMethods.Access.changeAuthority) { (request: AccessChangeAuthorityRequest, caller) in
                 guard caller.identity?.role != .node else {
                     throw StellarError(
                         .failedPrecondition,
@@ -100,12 +102,12 @@ struct AccessService: Sendable {
                             + "run \(Remedy("cluster", "rotate")) without --addr"
                     )
                 }
-                try await parts.rotation.run()
-                try await parts.credentials.bearerTokens.revoke { _ in true }
+                let steps = try await parts.rotation.run(isForced: request.force)
                 // Gossip carries writes of the store, too.
                 try await parts.gossipKeys.change()
                 // Last, because the proxy's CA is stored under the gossip key.
                 try await SharedCertificates.replaceAuthority(in: cluster.store)
+                return AccessChangeAuthorityResponse.with { $0.steps = steps }
             },
         ]
     }
@@ -114,6 +116,8 @@ struct AccessService: Sendable {
         [
             .unary(StellarMethods.Access.addresses) { (_: Google_Protobuf_Empty, caller) in
                 var response = await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
+                response.authority = try CertificateAuthority(announced: parts.identity.authority.certificate)
+                    .certificate
                 response.retired = await retirement?.turnsClientsAway() ?? false
                 return response
             },

@@ -91,7 +91,8 @@ struct ApplicationService: Sendable {
         [
             .unary(StellarMethods.Application.plan, checkedBy: permissions) {
                 (request: ApplicationPlanRequest, _, requester) in
-                try await apps.plan(request, by: requester)
+                try await checkRegistries(of: request.create, for: requester)
+                return try await apps.plan(request, by: requester)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
@@ -101,11 +102,10 @@ struct ApplicationService: Sendable {
             },
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
                 var response = ApplicationHistoryResponse()
-                let versions = try view.history(
+                response.versions = try view.history(
                     of: request.name,
-                    namingVariables: permissions.showsSecretNames(to: caller)
+                    withDetails: permissions.showsDetails(to: caller)
                 )
-                response.versions = permissions.shown(versions, to: caller)
                 let lost = await images.versionsWithoutImages(of: request.name)
                 for (index, version) in response.versions.enumerated() {
                     response.versions[index].imageMissing = lost.contains(version.id)
@@ -134,6 +134,7 @@ struct ApplicationService: Sendable {
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
+        try await checkRegistries(of: request, for: requester)
         var change = try await apps.change(for: request, by: requester, note: note)
         change.secrets.clusterKey = try identity.secretSeed
         try await apps.commands.run(change, progress)
@@ -141,6 +142,11 @@ struct ApplicationService: Sendable {
         for text in deployed.imageVolumeNotes + deployed.bindMountNotes {
             try await note(text)
         }
+    }
+
+    private func checkRegistries(of request: ApplicationCreateRequest, for requester: Requester) async throws {
+        guard !requester.isAdmin else { return }
+        try await images.exchange.checkRegistries(of: request.decodedSpec?.services.map(\.image) ?? [], for: requester)
     }
 
     /// Runs a command for the caller, and streams its progress and then its result.
@@ -178,7 +184,10 @@ struct ApplicationService: Sendable {
         if desired != nil { outcome.warnOfPorts() }
         if outcome.error == nil {
             // Warn about problems that may keep clients from reaching the replicas.
-            if warnsOfProblems { outcome.warn(await problems().map { "\(node): \($0)" }) }
+            if warnsOfProblems {
+                outcome.warn(await problems().map { "\(node): \($0)" })
+                outcome.warn(apps.context.store.hostProblems(on: await apps.context.nodes().availableIDs))
+            }
             if let app {
                 let after = ProxyRoutes(apps.context.cache.current.apps.values)
                 outcome.warn(await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after))

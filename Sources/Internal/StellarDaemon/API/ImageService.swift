@@ -39,8 +39,12 @@ struct ImageService: Sendable {
                 .unary(Methods.versions, checkedBy: permissions) { (start: ImagesPushStart, _, requester) in
                     try await exchange.versions(for: start, by: requester)
                 },
-                .unary(Methods.lookUp) { (start: ImagesPushStart, _) in try await lookUp(start) },
-                .serverStreaming(Methods.pull) { request, writer, _ in try await pull(request, writer) },
+                .unary(Methods.lookUp, checkedBy: permissions) { (start: ImagesPushStart, _, requester) in
+                    try await lookUp(start, by: requester)
+                },
+                .serverStreaming(Methods.pull) { request, writer, call in
+                    try await pull(request, by: permissions.requester(of: call), writer)
+                },
                 .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
                     ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }
                 },
@@ -65,13 +69,15 @@ struct ImageService: Sendable {
 
     // MARK: Images
 
-    private func lookUp(_ request: ImagesPushStart) async throws -> ImagesLookUpResponse {
+    private func lookUp(_ request: ImagesPushStart, by requester: Requester) async throws -> ImagesLookUpResponse {
         guard let name = ImageReference(request.name), !name.isPushed else {
             throw StellarError(.invalidArgument, "\(quoted(request.name)) is not the name of an image in a registry")
         }
         var response = ImagesLookUpResponse()
         response.pushed = store.pushedImage(named: name, for: request.owner) != nil
-        guard !response.pushed else { return response }
+        guard !response.pushed, (try? await exchange.checkRegistries(of: [request.name], for: requester)) != nil else {
+            return response
+        }
         response.inRegistry =
             (try? await exchange.runtime.registryDigest(
                 request.name,
@@ -80,13 +86,18 @@ struct ImageService: Sendable {
         return response
     }
 
-    private func pull(_ request: ImagesPullRequest, _ writer: RPCResponseWriter<ImagesPullProgress>) async throws {
+    private func pull(
+        _ request: ImagesPullRequest,
+        by requester: Requester,
+        _ writer: RPCResponseWriter<ImagesPullProgress>
+    ) async throws {
         let image: String
         do {
-            image = try StellarCore.ImageReference.parse(request.image).description
+            image = try StellarCore.ImageReference.parse(request.image).requested.description
         } catch {
             throw RPCError(.invalidArgument, "image: \(error)")
         }
+        try await exchange.checkRegistries(of: [image], for: requester)
         let snapshotter = request.snapshotter.isEmpty ? Service.defaultSnapshotter : request.snapshotter
         try await ProgressRelay.run({ try await backend.pull(image, snapshotter: snapshotter, progress: $0) }) { step in
             var message = ImagesPullProgress()

@@ -7,6 +7,7 @@ import StellarRPC
 extension RPCService {
     /// The methods of the deploy and admin roles that a replaced node still serves. New methods are refused by default.
     private static let methodsOfReplacedNodes = CallLog.reading.union([
+        StellarMethods.Volumes.backup,
         StellarMethods.Backups.reinstate,
         // These rescue the data that the node has taken since.
         StellarMethods.Backups.run, StellarMethods.Backups.verify,

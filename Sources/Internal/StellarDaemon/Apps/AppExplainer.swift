@@ -16,8 +16,6 @@ struct AppExplainer {
 
     /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
     private static let recentRestart: Int64 = 60
-    /// For this many seconds, a deploy is mentioned beside a crash.
-    private static let recentDeploy: Int64 = 24 * 3600
     /// For this many seconds, an out-of-memory kill is reported, so that last night's alert can still be explained.
     private static let recentKill: Int64 = 24 * 3600
 
@@ -87,7 +85,7 @@ struct AppExplainer {
             let losses = AppHistory(of: selection.app, in: picture.store).lossWarnings(for: desired)
             let problems =
                 serverErrors(desired, now: now) + crashesAfterDeploy(slots, desired, now: now) + losses + stopped
-                + refusedHosts()
+                + refusedHosts() + picture.store.hostProblems(on: Array(picture.nodes.values).availableIDs)
                 + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
@@ -121,13 +119,7 @@ struct AppExplainer {
         }
         guard isCrashing, picture.serverErrors(of: desired.name)?.failingSince == nil else { return [] }
         let history = AppHistory(of: desired.name, in: picture.store)
-        guard let deployed = history.current(in: desired), let earlier = history.rollbackTarget(for: desired),
-            desired.hasSucceeded, deployed.time > now - Self.recentDeploy
-        else { return [] }
-        return [
-            "Version \(deployed.number) was deployed at \(time(deployed.time, now)). "
-                + "To go back to version \(earlier.id.number): \(Remedy("rollback", desired.name))"
-        ]
+        return [history.recentDeploy(of: desired, before: now)].compactMap(\.self)
     }
 
     /// Whether a replica is being restarted after a crash, or has just been.
@@ -369,11 +361,12 @@ struct AppExplainer {
         }
         let start = "\(id) on \(name)"
         guard case .known(let state) = status.state else { return ["\(start): \(status.summary)."] }
+        let soFar = status.restarts > 0 ? "; restarted \(times(status.restarts)) so far" : ""
         switch state {
         case .running where !isVerbose:
             guard status.isHealthy else { return health(id, status) }
             let exit = status.exitStatus.map { " It last exited with status \($0)." } ?? ""
-            return ["\(start) has just restarted; restarted \(times(status.restarts)) so far.\(exit)"] + output(status)
+            return ["\(start) has just restarted\(soFar).\(exit)"] + output(status)
         case .running:
             let address = status.address.map { ", at \($0)" } ?? ""
             let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
@@ -386,14 +379,13 @@ struct AppExplainer {
         case .restarting:
             let (wait, isNonsense) = (status.nextTry ?? 0).subtractingReportingOverflow(now)
             let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
-            let before = status.restarts > 0 ? "; restarted \(times(status.restarts)) so far" : ""
-            return ["\(start) will restart \(moment): \(status.reason)\(before)."] + output(status)
+            return ["\(start) will restart \(moment): \(status.reason)\(soFar)."] + output(status)
         case .stopped where status.hasCompleted:
             return ["\(start) has completed, and runs again at the next deploy: \(status.reason)."]
         case .stopped: return ["\(start) is stopped and will not be restarted: \(status.reason)."]
         case .failed: return ["\(start) has failed: \(status.reason)."] + output(status)
         case .creating where status.isRestartInProgress, .starting where status.isRestartInProgress:
-            return ["\(start) is restarting; restarted \(times(status.restarts)) so far."] + output(status)
+            return ["\(start) is restarting\(soFar)."] + output(status)
         case .creating, .starting, .deleting, .removed: return ["\(start) is \(status.summary)."]
         }
     }

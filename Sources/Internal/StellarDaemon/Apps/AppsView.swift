@@ -52,12 +52,13 @@ package struct AppsView: Sendable {
     }
 
     /// Returns an app's revisions, newest first.
-    func history(of name: String, namingVariables: Bool = true) throws -> [ApplicationVersion] {
+    func history(of name: String, withDetails: Bool = true) throws -> [ApplicationVersion] {
         let desired = try reconciler.cache.current.desired(name)
         let history = AppHistory(of: name, in: reconciler.store)
         let current = history.current(in: desired)
         let lost = history.lost(in: desired)
         let ids = RevisionIDs(reconciler.store)
+        func shown(_ app: App) -> App { withDetails ? app : app.withoutFreeText }
         return history.revisions.map { revision in
             .with { version in
                 version.number = UInt32(clamping: revision.number)
@@ -66,14 +67,14 @@ package struct AppsView: Sendable {
                 version.command = revision.command
                 version.commit = revision.commit?.description ?? ""
                 version.createdAt.seconds = revision.time
-                version.changes = namingVariables ? revision.detailedChanges ?? revision.changes : revision.changes
+                version.changes = withDetails ? revision.detailedChanges ?? revision.changes : revision.changes
                 version.current = revision == current
                 version.failure = revision.failure
                 version.lost = revision.wasLost || lost.contains(revision)
                 guard let earlier = history[revision.release.parent]?.release else { return }
                 version.diff = ApplicationFieldChange.between(
-                    (earlier.app, earlier.images),
-                    and: (revision.release.app, revision.release.images)
+                    (shown(earlier.app), earlier.images),
+                    and: (shown(revision.release.app), revision.release.images)
                 )
             }
         }

@@ -137,11 +137,11 @@ package struct DaemonSettings: Sendable {
     )
     let gatewayAddress: Setting<String> = Setting(
         "GatewayAddress",
-        default: { HostPort(host: HostPort($0.grpcAddress)?.host ?? "127.0.0.1", port: 9001).description },
-        describedAs: "the host of `GRPCAddress`, port 9001",
+        default: "",
+        flag: .visible("gateway-addr", value: "host:port"),
         help: """
-            The `HOST:PORT` that the HTTP API listens on. An empty string turns the listener off; `sctl dashboard` \
-            and a published dashboard still work.
+            The `HOST:PORT` at which the node serves the HTTP API, metrics and the dashboard, such as `0.0.0.0:9001`. \
+            `sctl dashboard` and a published dashboard work without it.
             """
     )
     let cniBinPaths = Setting(

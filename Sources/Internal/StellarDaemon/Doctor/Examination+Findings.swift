@@ -14,9 +14,11 @@ extension Examination {
         guard isRoot else {
             return [.problem("cannot check the host without root privileges", "sudo stellar doctor")]
         }
-        return kernel + tools + [containerdFinding] + confinement + disks + network + firewall + [clock]
-            + daemonFindings
+        return kernel + [containerdFinding] + disks + hostFindings + daemonFindings
     }
+
+    /// The findings that a running daemon would not notice in its other work.
+    var hostFindings: [Finding] { isRoot ? [cgroup] + tools + confinement + network + firewall + [clock] : [] }
 
     private var kernel: [Finding] {
         let failed = attempts.compactMap { attempt in
@@ -24,7 +26,7 @@ extension Examination {
         }
         let worked = attempts.filter { $0.error == nil }.map(\.what)
         let supported = "the kernel supports \(worked.joined(separator: ", "))"
-        return failed + (worked.isEmpty ? [] : [.ok(supported)]) + [cgroup]
+        return failed + (worked.isEmpty ? [] : [.ok(supported)])
     }
 
     private var cgroup: Finding {
@@ -39,7 +41,8 @@ extension Examination {
             return .problem(
                 "cgroup v2 controllers are missing: \(missing.joined(separator: ", ")); "
                     + "these container limits will fail",
-                "remove cgroup_disable= from the kernel command line; in a container or VM, delegate the controllers"
+                "remove cgroup_disable= from the kernel command line. On a Raspberry Pi, add cgroup_enable=memory to "
+                    + "/boot/firmware/cmdline.txt. In a container, delegate the controllers"
             )
         }
         return .ok("cgroup v2 can limit CPU, memory and processes")
@@ -81,6 +84,14 @@ extension Examination {
 
     private var confinement: [Finding] {
         var findings: [Finding] = []
+        if let sandboxFailure {
+            findings.append(
+                .problem(
+                    "volumes cannot be backed up, moved or deleted, because their sandbox fails: \(sandboxFailure)",
+                    "find out what denies it, with: journalctl -k --grep DENIED"
+                )
+            )
+        }
         if let runcVersion, let escapes = Self.numbers(ofVersion: runcVersion).map(Self.escapes), !escapes.isEmpty {
             findings.append(
                 .warning(
@@ -125,14 +136,6 @@ extension Examination {
                 )
             )
         }
-        if !isForwarding {
-            findings.append(
-                .problem(
-                    "IP forwarding is off although the daemon enabled it, so containers cannot reach the network",
-                    "sysctl -w net.ipv4.ip_forward=1, and check /etc/sysctl.d for a setting that disables it"
-                )
-            )
-        }
         if let link {
             let text = "\(link.interface) has an MTU of \(link.packetBytes) bytes"
             findings.append(
@@ -144,10 +147,26 @@ extension Examination {
     }
 
     private var firewall: [Finding] {
-        let ports = [
+        var ports = [
             Finding.note("open these ports to the other nodes: \(nodePorts.joined(separator: ", "))"),
             Finding.note("open these ports for web apps: \(proxyPorts.joined(separator: ", "))"),
         ]
+        if let firewalld {
+            let closed = firewalld.closedPorts.joined(separator: ", ")
+            guard firewalld.blockedInterfaces.isEmpty else {
+                let text =
+                    "firewalld blocks the traffic of containers" + (closed.isEmpty ? "" : ", and the ports \(closed)")
+                return [.problem(text, firewalld.remedy)]
+            }
+            // The owner may have closed any of the others on purpose.
+            let blocksVisitors =
+                isProxyRunning
+                && proxyPorts.allSatisfy { port in firewalld.closedPorts.contains { port.hasPrefix($0) } }
+            let text = "firewalld blocks the ports \(closed)"
+            if !closed.isEmpty {
+                ports = [Finding(grade: blocksVisitors ? .problem : .warning, text: text, remedy: firewalld.remedy)]
+            }
+        }
         switch containerDNS {
         case nil: return ports
         case .answered: return ports + [.ok("DNS works from inside a container")]
@@ -177,10 +196,12 @@ extension Examination {
         case .silent(let reason):
             [.problem("the daemon does not respond: \(reason)", "see its log: journalctl -u stellar")]
         case .running(let problems, let warnings, _):
-            (problems.isEmpty
-                ? [.ok("the daemon is running and reports no problems")]
-                : problems.map { .problem("the daemon reports: \($0)", "") })
-                + warnings.map { .warning("the daemon reports: \($0)", "") }
+            (problems.isEmpty ? [.ok("the daemon is running and reports no problems")] : [])
+                + problems.filter(isNews).map { .problem("the daemon reports: \($0)", "") }
+                + warnings.filter(isNews).map { .warning("the daemon reports: \($0)", "") }
         }
     }
+
+    /// The daemon runs the same checks; see ``HostWatch``.
+    private func isNews(_ line: String) -> Bool { !hostFindings.contains { line.hasPrefix($0.withoutDetail.text) } }
 }

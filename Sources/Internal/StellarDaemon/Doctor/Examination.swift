@@ -68,7 +68,12 @@ struct Examination: Sendable, Hashable {
     var dataProblem: Finding?
     /// Whether the host has both iptables-legacy and nftables rules.
     var hasBothFirewalls = false
-    var isForwarding = true
+    /// nil if it is not running.
+    var firewalld: Firewalld?
+    /// Whether an app uses the proxy.
+    var isProxyRunning = false
+    /// Why programs in the sandbox cannot work on volumes.
+    var sandboxFailure: String?
     /// nil if the daemon is not running.
     var containerDNS: ContainerDNSCheck.Outcome?
     /// The ports that other nodes connect to, such as `9000/tcp (API)`.

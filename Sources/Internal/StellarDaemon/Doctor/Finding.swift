@@ -19,6 +19,12 @@ package struct Finding: Sendable, Hashable {
     /// The suggested fix; empty if there is none.
     package var remedy: String
 
+    /// The text and the fix on one line.
+    package var summary: String { remedy.isEmpty ? text : "\(text). To fix it: \(remedy)" }
+
+    /// The finding without what may differ between two runs of its check.
+    var withoutDetail: Finding { Finding(grade: grade, text: String(text.prefix { $0 != ":" }), remedy: remedy) }
+
     static func ok(_ text: String) -> Finding { Finding(grade: .ok, text: text, remedy: "") }
 
     static func note(_ text: String) -> Finding { Finding(grade: .note, text: text, remedy: "") }

@@ -25,33 +25,46 @@ struct HostExaminer: Sendable {
     var configuration: DaemonConfiguration
 
     func examine() async -> Examination {
-        var seen = Examination()
-        seen.isRoot = geteuid() == 0
-        guard seen.isRoot else { return seen }
+        guard geteuid() == 0 else { return Examination(isRoot: false) }
         async let attempts = attempts()
         async let containerd = containerd()
-        seen.daemon = await daemon()
+        let daemon = await daemon()
+        var seen = daemon == .notRunning ? await examineHost() : await examineRunningNode()
+        if daemon == .notRunning {
+            seen.heldPorts = heldPorts()
+            seen.dataProblem = StoreArea.formatProblem(configuration)
+        }
+        seen.daemon = daemon
+        seen.space = space()
+        (seen.attempts, seen.containerd) = (await attempts, await containerd)
+        return seen
+    }
+
+    /// Collects the facts for ``Examination/hostFindings``.
+    func examineRunningNode() async -> Examination {
+        guard geteuid() == 0 else { return Examination(isRoot: false) }
+        var seen = await examineHost()
+        seen.hasAppArmorProfile = AppArmorProfile.isSupported ? AppArmorProfile.isLoaded : nil
+        seen.containerDNS = await ContainerDNSCheck.run(stateDirectory: configuration.stateDirectory)
+        seen.isProxyRunning = seen.firewalld != nil && PortHolder.ofTCP(port: configuration.proxyHTTPPort) != nil
+        return seen
+    }
+
+    private func examineHost() async -> Examination {
+        var seen = Examination()
         seen.programs = programs()
         seen.controllers = ProcFile.read("/sys/fs/cgroup/cgroup.controllers").map {
             Set($0.split(whereSeparator: \.isWhitespace).map(String.init))
         }
         seen.isClockSynchronized = await isClockSynchronized()
         seen.runcVersion = await runcVersion()
-        seen.space = space()
+        if (try? HostProgram.path(of: "bwrap")) != nil { seen.sandboxFailure = await Sandbox.failure() }
         seen.link = link()
         seen.bridge = configuration.bridge
         seen.nodePorts = nodePorts()
         seen.proxyPorts = ["\(configuration.proxyHTTPPort)/tcp", "\(configuration.proxyHTTPSPort)/tcp and udp"]
         seen.hasBothFirewalls = hasLegacyRules()
-        if case .notRunning = seen.daemon {
-            seen.heldPorts = heldPorts()
-            seen.dataProblem = StoreArea.formatProblem(configuration)
-        } else {
-            seen.isForwarding = ProcFile.read("/proc/sys/net/ipv4/ip_forward") != "0\n"
-            seen.hasAppArmorProfile = AppArmorProfile.isSupported ? AppArmorProfile.isLoaded : nil
-            seen.containerDNS = await ContainerDNSCheck.run(stateDirectory: configuration.stateDirectory)
-        }
-        (seen.attempts, seen.containerd) = (await attempts, await containerd)
+        seen.firewalld = await firewalld()
         return seen
     }
 
@@ -122,7 +135,7 @@ struct HostExaminer: Sendable {
         let run = ProgramRun(
             path: ProgramSearch.path(of: program) ?? "/usr/bin/\(program)",
             arguments: arguments,
-            outputLimit: 64 << 10,
+            outputLimit: 4 << 20,
             timeLimit: Self.attemptLimit
         )
         do { return try await run.outcome() } catch { return .failed("was stopped") }
@@ -200,6 +213,21 @@ struct HostExaminer: Sendable {
         guard let path = realpath(program, nil) else { return false }
         defer { free(path) }
         return String(cString: path).hasSuffix("nft-multi")
+    }
+
+    private func firewalld() async -> Firewalld? {
+        guard case .ended(.exited(0), let table, _) = await outcome("nft", ["list", "table", "inet", "firewalld"])
+        else { return nil }
+        let isTunneled = configuration.overlay == .wireguard
+        let api = HostPort(configuration.grpcAddress)?.port
+        let gossip = isTunneled ? nil : HostPort(configuration.clusterAddress)?.port
+        let tcp = [configuration.proxyHTTPPort, configuration.proxyHTTPSPort, api, gossip]
+        let udp = [configuration.proxyHTTPSPort, isTunneled ? Int(configuration.wireguardPort) : gossip]
+        return Firewalld(
+            table: String(decoding: table, as: UTF8.self),
+            interfaces: [configuration.bridge, "\(isTunneled ? "wg" : "vx")-\(configuration.bridge)"],
+            ports: tcp.compactMap(\.self).map { ($0, "tcp") } + udp.compactMap(\.self).map { ($0, "udp") }
+        )
     }
 
     private func nodePorts() -> [String] {

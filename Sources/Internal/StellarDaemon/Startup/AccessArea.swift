@@ -145,11 +145,13 @@ extension AccessParts {
             gossipKeys: GossipKeys(
                 cluster: cluster,
                 records: records,
+                identity: identity,
                 port: HostPort(context.configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort,
                 seeds: context.configuration.overlay == .wireguard ? context.configuration.peers : [],
                 logger: context.logger("access")
             )
         )
+        context.problems.register(.node) { [gossipKeys] in gossipKeys.problems }
     }
 }
 

@@ -77,6 +77,7 @@ extension DaemonParts {
             loop { [runtime] in await runtime.images.run() },
             loop { [backups] in await backups?.run() },
             loop { [backups] in await backups?.retirement.run() },
+            loop { [context] in await HostWatch(context: context, store: store).run() },
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
             GossipService(gossip: gossip),

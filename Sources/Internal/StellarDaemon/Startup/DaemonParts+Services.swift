@@ -166,6 +166,8 @@ extension DaemonParts {
         ReplicaLogs(cluster: operations, files: network.files, cache: runtime.reconciler.cache, content: content)
     }
 
+    private var sessions: SessionLog { SessionLog(events: runtime.reconciler.events, clock: context.clock) }
+
     private var search: ReplicaSearch { ReplicaSearch(own: operations.own.id, cache: runtime.reconciler.cache) }
 
     private var temporary: TemporaryContainers {
@@ -186,7 +188,9 @@ extension DaemonParts {
             runtime: runtime.runtime,
             temporary: temporary,
             volumes: runtime.reconciler.volumes,
-            reservations: runtime.port.reservations
+            reservations: runtime.port.reservations,
+            images: runtime.images.exchange,
+            sessions: sessions
         )
     }
 
@@ -218,7 +222,8 @@ extension DaemonParts {
                 search: search,
                 directory: disk.directory,
                 runtime: runtime.runtime,
-                temporary: temporary
+                temporary: temporary,
+                sessions: sessions
             ),
             meter: meter,
             permissions: control.permissions

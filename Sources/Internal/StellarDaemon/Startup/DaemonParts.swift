@@ -55,7 +55,7 @@ struct DaemonParts: Sendable {
             storeClients: storeClients,
             control: AccessControl(context, operations, cache: traffic.cache, events: runtime.reconciler.events),
             monitor: monitor(context, agent: runtime.reconciler, traffic: traffic),
-            bearerTokens: BearerTokens(store: disk.store, cluster: context.identity.own.cluster, clock: context.clock)
+            bearerTokens: BearerTokens(store: disk.store, identity: context.identity, clock: context.clock)
         )
         parts.backups = BackupCoordinator(context: parts.backupContext)
         context.problems.register(.node) { [retirement = parts.backups?.retirement] in

@@ -90,6 +90,10 @@ struct RuntimeArea: Sendable {
     private static func images(_ context: DaemonContext, runtime: ContainerRuntime, traffic: NodeTraffic) -> ImageKeeper
     {
         var registry = RegistryOptions()
+        registry.containerNetwork = IPv4Subnet(context.configuration.subnet)
+        // The service cannot write to /root.
+        registry.helperHome = "\(context.configuration.dataDirectory)/home"
+        try? Disk.makeDirectory(registry.helperHome ?? "", mode: 0o700)
         if !context.configuration.registryHostsDirectories.isEmpty {
             registry.hostsDirectories = context.configuration.registryHostsDirectories
         }

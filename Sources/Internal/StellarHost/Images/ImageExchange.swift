@@ -52,7 +52,7 @@ package final class ImageExchange: Sendable {
     package let runtime: ContainerRuntime
     package let cache: LiveAppCache
     let deltas: LayerDeltas
-    private let registry: RegistryOptions
+    let registry: RegistryOptions
     private let downloads = Mutex<[ContentDigest: Download]>([:])
     private let claims = Mutex(LayerClaims())
 

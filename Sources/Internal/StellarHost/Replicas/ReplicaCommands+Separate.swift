@@ -24,6 +24,7 @@ extension ReplicaCommands {
         by requester: Requester
     ) async throws {
         var start = start
+        try await images.checkRegistries(of: [start.image], for: requester)
         let container =
             start.image.isEmpty
             ? try await container(likeThatOf: &start, by: requester) : try container(of: start, by: requester)
@@ -126,7 +127,7 @@ extension ReplicaCommands {
     private func container(of start: ReplicaExecStart, by requester: Requester) throws -> Separate {
         var image: ImageReference
         do {
-            image = try ImageReference.parse(start.image)
+            image = try ImageReference.parse(start.image).requested
         } catch {
             throw StellarError(.invalidArgument, error.description)
         }
@@ -162,7 +163,7 @@ extension ReplicaCommands {
             )
         }
         // Prefer a running replica, and otherwise use any assigned one.
-        let found = try? search.find(start.name, on: start.node)
+        let found = try? await search.find(start.name, on: start.node)
         let placed = desired.assignment.entries.first { selection.contains($0.slot) }?.slot
         let replica =
             found?.id ?? placed

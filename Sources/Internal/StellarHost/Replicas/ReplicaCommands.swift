@@ -25,6 +25,8 @@ package struct ReplicaCommands: Sendable {
     var temporary: TemporaryContainers
     package var volumes: VolumeKeeper
     package var reservations: DataReservations
+    var images: ImageExchange
+    var sessions: SessionLog
 
     package init(
         cluster: ClusterOperations,
@@ -32,7 +34,9 @@ package struct ReplicaCommands: Sendable {
         runtime: ContainerRuntime,
         temporary: TemporaryContainers,
         volumes: VolumeKeeper,
-        reservations: DataReservations
+        reservations: DataReservations,
+        images: ImageExchange,
+        sessions: SessionLog
     ) {
         self.cluster = cluster
         self.search = search
@@ -40,6 +44,8 @@ package struct ReplicaCommands: Sendable {
         self.temporary = temporary
         self.volumes = volumes
         self.reservations = reservations
+        self.images = images
+        self.sessions = sessions
     }
 
     /// Runs a command until it exits. Cancelling the call terminates the command.
@@ -65,7 +71,7 @@ package struct ReplicaCommands: Sendable {
                 "no command specified; to open a shell: \(Remedy("exec", start.name, "sh"))"
             )
         }
-        let replica = try search.find(start.name, on: start.node)
+        let replica = try await search.find(start.name, on: start.node)
         // A shell in a container has all of the app's privileges.
         try requester.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         if replica.node == cluster.own.id {
@@ -92,6 +98,9 @@ package struct ReplicaCommands: Sendable {
         let authorize = { try await runtime.checkAccess(to: id, by: requester) }
         let (requested, name) = (ContainerCommand(start), CommandName.next())
         try await runtime.withCommand(requested, in: id.description, as: name, authorize: authorize) { command in
+            // Arguments can be secret, and every role reads events.
+            let program = start.command.first?.split(whereSeparator: \.isWhitespace).first?.prefix(60) ?? "its command"
+            sessions.add("ran \(program) in", "\(id)", method: "Replicas/Exec", by: requester)
             try await responses.send(.with { ($0.replica, $0.node) = ("\(id)", cluster.own.id) })
             let watch = OutputWatch()
             let status = try await withThrowingTaskGroup(of: Event.self) { group in

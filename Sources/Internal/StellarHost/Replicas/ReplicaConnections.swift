@@ -21,19 +21,22 @@ package struct ReplicaConnections: Sendable {
     package var directory: ServiceDirectory
     package var runtime: ContainerRuntime
     var temporary: TemporaryContainers
+    var sessions: SessionLog
 
     package init(
         cluster: ClusterOperations,
         search: ReplicaSearch,
         directory: ServiceDirectory,
         runtime: ContainerRuntime,
-        temporary: TemporaryContainers
+        temporary: TemporaryContainers,
+        sessions: SessionLog
     ) {
         self.cluster = cluster
         self.search = search
         self.directory = directory
         self.runtime = runtime
         self.temporary = temporary
+        self.sessions = sessions
     }
 
     /// Returns when the replica closes the connection, or the call ends.
@@ -52,7 +55,8 @@ package struct ReplicaConnections: Sendable {
         guard let port = UInt16(exactly: start.port), port > 0 else {
             throw StellarError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
         }
-        let replica = try separate(start) ?? search.find(start.name, on: start.node)
+        let replica =
+            if let own = separate(start) { own } else { try await search.find(start.name, on: start.node) }
         try requester.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         guard replica.node == cluster.own.id else {
             (start.name, start.node) = (replica.id.description, replica.node)
@@ -72,6 +76,7 @@ package struct ReplicaConnections: Sendable {
             throw StellarError(.failedPrecondition, "\(replica.id) has no IP address: its service has no network")
         }
         try await runtime.checkAccess(to: replica.id, by: requester)
+        sessions.add("connected to", "\(replica.id):\(port)", method: "Replicas/Forward", by: requester)
         try await Self.connect(
             to: SocketAddress(ipAddress: "\(address)", port: Int(port)),
             of: "\(replica.id)",

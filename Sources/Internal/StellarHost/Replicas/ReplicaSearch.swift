@@ -38,8 +38,17 @@ package struct ReplicaSearch: Sendable {
     ///     preferred.
     ///   - node: The node to search; empty for all nodes.
     /// - Throws: `StellarError` if no running replica matches.
-    package func find(_ name: String, on node: String) throws -> Found {
+    package func find(_ name: String, on node: String) async throws -> Found {
         let selection = try Self.selections([name])[0]
+        if let found = try? known(name, selection, on: node) { return found }
+        // A deploy on another node may have returned before gossip has brought the replica's status here.
+        let placed = cache.current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }
+        await cache.store.sync(with: Set((placed ?? []).map(\.node)).subtracting([own]).sorted())
+        cache.refresh(selection.app)
+        return try known(name, selection, on: node)
+    }
+
+    private func known(_ name: String, _ selection: Selection, on node: String) throws -> Found {
         guard let desired = cache.current.apps[selection.app] else {
             throw StellarError(.notFound, "application \(selection.app) not found")
         }

@@ -1,5 +1,6 @@
 import FoundationEssentials
 package import StellarAPI
+import StellarPlatform
 package import StellarRPC
 package import StellarState
 import StellarStore
@@ -57,6 +58,20 @@ package struct AccessRecords: Sendable {
         try await store.write([
             Tables.retiredGossipKeys.put(retired, at: .only), Tables.gossipKeyTime.put(now, at: .only),
         ])
+    }
+
+    private static let maximumNotices = 16
+
+    /// Signs the notice that a CA was replaced, while its key is still at hand.
+    func addNotice(ofReplacing authority: CertificateAuthority) async throws {
+        let key = authority.fingerprint.hexadecimal
+        try await store.writeAndReplicate([Tables.replacedAuthorities.put(AccessReplacedAuthority(authority), at: key)])
+    }
+
+    /// The notices of earlier CAs, the latest first. The current CA has one too if its rotation has failed early.
+    package func notices(before current: CertificateAuthority) -> [AccessReplacedAuthority] {
+        store.rows(in: Tables.replacedAuthorities).filter { $0.key != current.fingerprint.hexadecimal }
+            .sorted { $0.stamp > $1.stamp }.prefix(Self.maximumNotices).map(\.value)
     }
 
     package func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }

@@ -19,6 +19,8 @@ import SwiftProtobuf
 ///
 /// A step starts only after all nodes have finished the previous one, so nodes never reject each other. After a
 /// failure, the command can be run again and starts over with another new CA.
+///
+/// A node that is offline cannot get the new CA later by itself: whoever has the old key could pose as that node.
 package struct AuthorityRotation: Sendable {
     package typealias Step = PeerNodeChangeAuthorityRequest.Step
 
@@ -30,20 +32,31 @@ package struct AuthorityRotation: Sendable {
     /// Woken once this node accepts only the new CA.
     package var finished: Alarm
 
-    package func run() async throws {
+    /// - Parameter isForced: Whether to leave out the nodes that are offline.
+    /// - Returns: See ``RecoverySteps``.
+    package func run(isForced: Bool) async throws -> [String] {
         // Otherwise the holder of the old key could join and get the new one.
         try await credentials.records.closeWindow()
         // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
-        let unavailable = await nodes().filter { !$0.isAvailable }
-        guard unavailable.isEmpty else {
+        let offline = await nodes().filter { !$0.isAvailable }
+        guard offline.isEmpty || isForced else {
             throw StellarError(
                 .failedPrecondition,
-                "\(unavailable.map(\.standing).joined(separator: "; ")); every node must receive the new CA, so start "
-                    + "or remove the unavailable nodes first"
+                "\(offline.map(\.standing).joined(separator: "; ")). A node that misses the new CA is cut off until an admin "
+                    + "adds it again. Start or remove it first, or run: \(Remedy("cluster", "rotate", "--force"))"
             )
         }
+        let included = await nodes().filter { node in !offline.contains { $0.id == node.id } }
+        let steps = RecoverySteps(
+            store: cluster.store,
+            nodes: (included.map(\.id), offline.map(\.id)),
+            logins: (credentials.records.allCredentials() + credentials.bearerTokens.credentials)
+                .filter { $0.role != AccessRole.node.rawValue }.map(\.name),
+            now: cluster.clock.unixSeconds
+        ).lines
         try await pauseBackups()
         let identity = credentials.identity
+        try await credentials.records.addNotice(ofReplacing: identity.authority)
         let new = try CertificateAuthority.make(cluster: identity.own.cluster)
         // A login granted after this point may come from the new CA, so it must stay listed to be revocable.
         let logins = credentials.records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
@@ -52,20 +65,22 @@ package struct AuthorityRotation: Sendable {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
             }
             let shares = await cluster.everywhere(
-                nodes(),
+                nodes().filter { node in !offline.contains { $0.id == node.id } },
                 here: { try await apply(request) },
                 there: { try await $0.changeAuthority(request) }
             )
             if let failure = shares.firstFailure() {
                 throw StellarError(
                     .unavailable,
-                    "\(failure); \(Self.state(afterFailing: step)). Run this command again when all nodes are up"
+                    "\(failure); \(Self.state(afterFailing: step)). To try again: \(Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : [])))"
                 )
             }
             try await cluster.clock.sleep(for: Self.pause)
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
         for login in logins { try await credentials.records.remove(login) }
+        try await credentials.bearerTokens.revoke { _ in true }
+        return steps
     }
 
     /// A login trusts only the CA that issued it, so it stops working as soon as a node has its new certificate.

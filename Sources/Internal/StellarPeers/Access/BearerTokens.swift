@@ -20,14 +20,25 @@ package struct BearerTokens: Sendable {
 
     private let store: any StoreBackend
     private let cluster: String
+    private let authority: @Sendable () -> String
     private let clock: HostClock
     private let random: RandomSource
     /// Keeps two simultaneous requests from using the same link.
     private let lock = AsyncLock()
     private let recentLinks = RecentLinks()
 
-    /// - Parameter cluster: The cluster's id. Tokens of other clusters are not valid.
-    package init(store: any StoreBackend, cluster: String, clock: HostClock, random: RandomSource = .system) {
+    /// - Parameters:
+    ///   - cluster: The cluster's id. Tokens of other clusters are not valid.
+    ///   - authority: Returns the current CA's key. A token ends with it, even one that was granted on a node that missed
+    ///     the rotation.
+    package init(
+        store: any StoreBackend,
+        cluster: String,
+        authority: @escaping @Sendable () -> String,
+        clock: HostClock,
+        random: RandomSource = .system
+    ) {
+        self.authority = authority
         self.store = store
         self.cluster = cluster
         self.clock = clock
@@ -64,13 +75,13 @@ package struct BearerTokens: Sendable {
         return try await lock.withLock {
             guard var session = record(of: code) else { return nil }
             session.kind = .session
-            return try await add(session, deleting: [Self.key(of: code)])
+            return try await add(session, deleting: [key(of: code)])
         }
     }
 
     package func endSession(token: String) async throws {
         guard record(of: token)?.kind == .session else { return }
-        try await store.write([Tables.bearerTokens.delete(Self.key(of: token))])
+        try await store.write([Tables.bearerTokens.delete(key(of: token))])
     }
 
     // MARK: API tokens
@@ -83,7 +94,9 @@ package struct BearerTokens: Sendable {
     }
 
     /// The API tokens, for `sctl cluster access list`.
-    package var credentials: [AccessCredential] {
+    package var credentials: [AccessCredential] { Self.credentials(in: store) }
+
+    package static func credentials(in store: any StoreBackend) -> [AccessCredential] {
         store.rows(in: Tables.bearerTokens).compactMap { row in
             guard row.value.kind == .api, let owner = AccessIdentity(uri: row.value.identity) else { return nil }
             return .with {
@@ -115,7 +128,7 @@ package struct BearerTokens: Sendable {
     }
 
     private func record(of token: String) -> BearerToken? {
-        guard let record = store.get(Self.key(of: token), from: Tables.bearerTokens), !hasExpired(record),
+        guard let record = store.get(key(of: token), from: Tables.bearerTokens), !hasExpired(record),
             AccessIdentity(uri: record.identity)?.cluster == cluster
         else { return nil }
         // A node that was cut off may have created the session after its login was revoked.
@@ -133,11 +146,24 @@ package struct BearerTokens: Sendable {
         let text = Self.prefix + Base32.text(random.bytes(Self.secretBytes))
         let expired = store.rows(in: Tables.bearerTokens).filter { hasExpired($0.value) }.map(\.key)
         let deletes = Set(keys + expired).sorted().map(Tables.bearerTokens.delete)
-        try await store.write(deletes + [Tables.bearerTokens.put(token, at: Self.key(of: text))])
+        try await store.write(deletes + [Tables.bearerTokens.put(token, at: key(of: text))])
         return text
     }
 
-    private static func key(of token: String) -> String { Digest.sha256(Array(token.utf8)).hexadecimal }
+    private func key(of token: String) -> String {
+        Digest.sha256(Array((authority().filter { !$0.isWhitespace } + token).utf8)).hexadecimal
+    }
+}
+
+extension BearerTokens {
+    package init(store: any StoreBackend, identity: NodeIdentity, clock: HostClock) {
+        self.init(
+            store: store,
+            cluster: identity.own.cluster,
+            authority: { (try? identity.authority.key) ?? "" },
+            clock: clock
+        )
+    }
 }
 
 /// Limits how fast a login creates links. Any role may do so, and each link leaves a tombstone in the store.

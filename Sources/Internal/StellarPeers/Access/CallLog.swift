@@ -25,7 +25,10 @@ package struct CallLog: Sendable {
         // Most calls are neither logged nor reported.
         var name: String { "\(method.service.split(separator: ".").last ?? "")/\(method.name)" }
         var subject: String { String(decoding: call.subject.utf8.prefix(Self.maximumSubjectBytes), as: UTF8.self) }
-        if error == nil, level == .info, !Self.reporting.contains(method.service), !Self.reading.contains(method) {
+        // A download that is cut short has revealed data too.
+        let hasActed =
+            error == nil || method == StellarMethods.Volumes.backup && [.cancelled, .unavailable].contains(error?.code)
+        if hasActed, level == .info, !Self.reporting.contains(method.service), !Self.reading.contains(method) {
             let words = [Self.actions[method] ?? "called \(name)", subject, "(by \(caller.name))"]
             events?.add(
                 .call,
@@ -91,6 +94,7 @@ package struct CallLog: Sendable {
         StellarMethods.Proxy.setCertificate: "changed the certificate of",
         StellarMethods.Secrets.set: "set secret",
         StellarMethods.Secrets.delete: "deleted secret",
+        StellarMethods.Volumes.backup: "downloaded the data of",
         StellarMethods.Volumes.create: "created volume",
         StellarMethods.Volumes.delete: "deleted volume",
         StellarMethods.Volumes.purge: "purged data of volume",
@@ -108,7 +112,7 @@ package struct CallLog: Sendable {
     package static let reading: Set<RPCMethod> = [
         StellarMethods.Backups.planRestore,
         StellarMethods.Access.status, StellarMethods.Proxy.config,
-        StellarMethods.Volumes.backup, StellarMethods.Backups.list,
+        StellarMethods.Backups.list,
         StellarMethods.Cluster.checkRemoval,
     ]
     /// The subject is truncated because the caller controls it.

@@ -18,7 +18,7 @@ package struct Credentials: Sendable {
     package var records: AccessRecords
 
     package var bearerTokens: BearerTokens {
-        BearerTokens(store: records.store, cluster: identity.own.cluster, clock: .system)
+        BearerTokens(store: records.store, identity: identity, clock: .system)
     }
 
     /// The app patterns are limited because they are embedded in the certificate.
@@ -125,13 +125,15 @@ package struct Credentials: Sendable {
 
     /// Records this node's own key, so that it can be verified and revoked.
     package func reportOwn() async throws {
-        let own = AccessCredential(
+        var own = AccessCredential(
             node: identity.own,
             publicKey: try identity.keyPair.publicKey,
             expiry: identity.expiry
         )
         let known = all(of: own.name, areNodes: true)
         guard !records.isRevoked(own.fingerprint) else { return }
+        // A renewal is not a new node.
+        if let same = known.first(where: { $0.fingerprint == own.fingerprint }) { own.created = same.created }
         if !known.contains(own) { try await records.add(own) }
         // Remove stale entries from a restored backup.
         for other in known where other.cluster != own.cluster && other.fingerprint != own.fingerprint {

@@ -6,6 +6,8 @@ import StellarGossip
 import StellarRPC
 package import StellarState
 import StellarSystem
+import SwiftProtobuf
+import Synchronization
 
 /// Rotates the cluster's gossip key weekly, and fetches keys that this node missed while it was disconnected.
 ///
@@ -27,10 +29,32 @@ package struct GossipKeys: Sendable {
 
     /// The configured peers that gossip does not know, because it runs inside WireGuard.
     private let seeds: [String]
+    private let identity: NodeIdentity
+    private let missedRotation = MissedRotation()
+
+    private final class MissedRotation: Sendable {
+        let isKnown = Atomic(false)
+    }
+
+    package var problems: [String] {
+        guard missedRotation.isKnown.load(ordering: .relaxed) else { return [] }
+        return [
+            "the cluster's CA was replaced while this node was offline. Its apps keep running. To rejoin, an admin must run: "
+                + "\(Remedy("node", "add", "USER@HOST"))"
+        ]
+    }
 
     private typealias Peer = (address: String, node: String?)
 
-    package init(cluster: ClusterOperations, records: AccessRecords, port: Int, seeds: [String] = [], logger: Logger) {
+    package init(
+        cluster: ClusterOperations,
+        records: AccessRecords,
+        identity: NodeIdentity,
+        port: Int,
+        seeds: [String] = [],
+        logger: Logger
+    ) {
+        self.identity = identity
         self.seeds = seeds
         self.cluster = cluster
         self.records = records
@@ -131,11 +155,28 @@ package struct GossipKeys: Sendable {
         do {
             return try await keys(of: peer)
         } catch {
-            if [.expired, .refusedAsExpired].contains(RPCError(of: error).tls?.code), await isAlone() {
+            let code = RPCError(of: error).tls?.code
+            if [.expired, .refusedAsExpired].contains(code), await isAlone() {
                 await dateCheck.attempt { throw error }
+            }
+            if code == .untrusted, await hasNewerAuthority(peer) {
+                missedRotation.isKnown.store(true, ordering: .relaxed)
             }
             return nil
         }
+    }
+
+    private func hasNewerAuthority(_ peer: Peer) async -> Bool {
+        guard let host = HostPort(peer.address, defaultPort: port)?.host, let own = try? identity.authority else {
+            return false
+        }
+        let rpc = RPCClient(
+            address: .tcp(host: host, port: port),
+            configuration: .init(tls: .init(skipVerification: true))
+        )
+        let response = try? await APIClient(rpc, options: RPCCallOptions(timeout: Self.limit)).access.authority(.init())
+        await rpc.close()
+        return response?.replaces(own.certificate) == true
     }
 
     private func keys(of peer: Peer) async throws -> PeerNodeGossipKeysResponse? {

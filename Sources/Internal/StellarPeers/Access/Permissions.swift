@@ -24,18 +24,8 @@ package struct Permissions: Sendable {
         role(caller).includes(.deploy) ? apps : apps.map(\.withoutSecrets)
     }
 
-    /// Whether a caller may learn the names of variables and other secret settings.
-    package func showsSecretNames(to caller: Caller) -> Bool { role(caller).includes(.deploy) }
-
-    /// An app's versions with the differences that a caller may see.
-    package func shown(_ versions: [ApplicationVersion], to caller: Caller) -> [ApplicationVersion] {
-        guard !showsSecretNames(to: caller) else { return versions }
-        return versions.map {
-            var version = $0
-            version.diff.removeAll { [$0.oldValue, $0.newValue].contains(FieldChange.mask) }
-            return version
-        }
-    }
+    /// Whether a caller may see free text, and the names of variables and other secret settings.
+    package func showsDetails(to caller: Caller) -> Bool { role(caller).includes(.deploy) }
 
     /// The client that a call acts for. If another node relays the call, this is the client of that node.
     ///
@@ -55,27 +45,26 @@ package struct Permissions: Sendable {
 }
 
 extension ApplicationApp {
-    /// The app without the fields that the field table marks as secret. A spec that cannot be decoded is left out.
+    /// The app without its secrets and free text. A spec that cannot be decoded is left out.
     var withoutSecrets: ApplicationApp {
         var app = self
         // The replicas of a service share a spec, so decode each spec once.
         var redacted: [String: RuntimeService] = [:]
         app.services = services.map { replica in
             var visible =
-                redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeService($0.redacted) } ?? RuntimeService()
+                redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeService($0.withoutFreeText) }
+                ?? RuntimeService()
             redacted[replica.spec] = visible
             visible.name = replica.name
             visible.node = replica.node
-            visible.labels = replica.labels
+            visible.labels = ContainerLabels.withoutUsersValues(replica.labels)
             visible.imageDigest = replica.imageDigest
             if replica.hasStatus { visible.status = replica.status }
             return visible
         }
         app.clearDefinition()
-        if var visible = definition.decodedSpec {
-            visible.services = visible.services.map(\.redacted)
-            app.definition = ApplicationCreateRequest(visible)
-        }
+        app.labels = ContainerLabels.withoutUsersValues(labels)
+        if let spec = definition.decodedSpec { app.definition = ApplicationCreateRequest(spec.withoutFreeText) }
         return app
     }
 }

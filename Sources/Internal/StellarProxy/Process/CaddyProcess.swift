@@ -45,7 +45,7 @@ package struct CaddyProcess: Sendable {
     /// Whether the running Caddy was started from this file, with its present content.
     func wasStarted(from caddy: CaddyBinary) -> Bool {
         let fields = (versionLines.last ?? "").split(separator: " ", maxSplits: 1)
-        return fields.count == 2 && fields[1] == caddy.stamp
+        return fields.count == 2 && fields[1] == Self.stamp(of: caddy)
     }
 
     /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
@@ -77,10 +77,17 @@ package struct CaddyProcess: Sendable {
             table: table,
             storage: storage.directory,
             socketPath: "\(stateDirectory)/names.sock",
+            passwordSocketPath: "\(stateDirectory)/passwords.sock",
             user: CaddyUser.id,
             socketStore: socketStore,
             pagesPort: try pagesPort()
         )
+    }
+
+    /// Changes with the binary and with the outbound proxy, both of which need a new process.
+    private static func stamp(of caddy: CaddyBinary) -> String {
+        let variables = OutboundProxy.environment.map { "\($0)=\($1)" }.sorted()
+        return caddy.stamp + (variables.isEmpty ? "" : "-" + fingerprint(of: variables.joined(separator: " ")))
     }
 
     /// Starts Caddy as its own user.
@@ -90,8 +97,11 @@ package struct CaddyProcess: Sendable {
         try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
         let inherited = configuration.inheritedSockets
         let names = inherited.map { "\($0.socket.name)\n" }.joined()
-        try Disk.replace(versionFile, with: "\(names)\(caddy.version) \(caddy.stamp)\n")
-        var environment = user.environment
+        try Disk.replace(versionFile, with: "\(names)\(caddy.version) \(Self.stamp(of: caddy))\n")
+        var environment = user.environment.merging(OutboundProxy.environment) { own, _ in own }
+        // The outbound proxy is for certificate authorities. Caddy would also send visitors' requests to replicas through it.
+        environment["HTTP_PROXY"] = nil
+        environment["NO_PROXY", default: ""] += ",\(ProxyNames.targetDomain),\(ProxyNames.targetDomain)."
         // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
         environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"
         // Garbage alone must not make the node limit its clients.

@@ -18,6 +18,7 @@ package struct CaddyUser: Sendable {
     static let statePath = "/proc/self/fd/4"
     static let adminAddress = "unix/\(statePath)/admin/admin.sock"
     static let namesAddress = "unixpacket/\(statePath)/names.sock"
+    static let passwordsAddress = "unix/\(statePath)/passwords.sock"
     static let gatewayAddress = "unix/\(statePath)/gateway.sock"
 
     /// `<DataDir>/proxy`.

@@ -342,7 +342,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
             tryDuration: options.proxyTryDuration
         )
         let gate = options.forwardAuth.map { CaddyLoginGate(configuration: self, place: route.place, gate: $0).handler }
-        let settings = CaddyHandlers(options: options, gate: gate)
+        let settings = CaddyHandlers(configuration: self, options: options, gate: gate)
         var proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
         proxy.responseHandlers = settings.responseHandlers
         // The cookie applies to the whole host, whose other paths may have other replicas.

@@ -1,15 +1,20 @@
 package import StellarCore
+import StellarNet
 import StellarState
 
 /// The Caddy handlers that apply an endpoint's settings to a request before it is proxied.
 struct CaddyHandlers {
+    var configuration: CaddyConfiguration
     var options: Endpoint.HTTP
     /// The handler of the endpoint's ``CaddyLoginGate``.
     var gate: JSONNode?
 
     var all: [JSONNode] {
-        [authentication, headers, gate, redirect, compression, declaredSizeLimit, bodyLimit, strippedPath]
-            .compactMap { $0 }
+        [
+            passwordGate, authentication, headers, gate, redirect, compression, declaredSizeLimit, bodyLimit,
+            strippedPath,
+        ]
+        .compactMap { $0 }
     }
 
     /// The handlers for a replica's response. Caddy uses the first one that matches.
@@ -32,6 +37,23 @@ struct CaddyHandlers {
 
     private var redirect: JSONNode? {
         options.redirect.map { CaddyPages.response(308, headers: ["Location": $0 + "{http.request.uri}"]) }
+    }
+
+    /// Lets a request continue only if the ``PasswordGate`` has accepted its password.
+    private var passwordGate: JSONNode? {
+        guard !options.users.isEmpty else { return nil }
+        var proxy = CaddyReverseProxy(configuration: configuration, name: "")
+        // See `CaddyLoginGate` for why the connections are not reused.
+        proxy.reusesConnections = false
+        proxy.options.proxyUpstreamHeaders = [
+            PasswordGate.accountsHeader: PasswordGate.accounts(options.users),
+            PasswordGate.clientHeader: configuration.version.resolvesClientAddress
+                ? "{http.vars.client_ip}" : "{http.request.remote.host}",
+        ]
+        proxy.removedHeaders = ["Connection", "Upgrade", "Expect"]
+        proxy.fixedURI = "/?"
+        proxy.responseHandlers = [.onResponse(status: [2], [.route([.handler("vars")])])]
+        return proxy.handler(dialing: CaddyUser.passwordsAddress)
     }
 
     private var authentication: JSONNode? {

@@ -205,8 +205,9 @@ final class ClientCore: LoopMailboxReceiver {
                         bootstrap.connect(host: host, port: port)
                     }
                 case .unix(let path):
-                    if let socket = configuration.connectedSocket {
-                        bootstrap.withConnectedSocket(try FileDescriptor(rawValue: socket).duplicate().rawValue)
+                    if let open = configuration.openSocket {
+                        eventLoop.makeFutureWithTask(open).assumeIsolated()
+                            .flatMap { bootstrap.withConnectedSocket($0) }.nonisolated()
                     } else {
                         bootstrap.connect(unixDomainSocketPath: path)
                     }

@@ -8,8 +8,8 @@ public struct RPCClientConfiguration: Sendable {
     /// clients' settings may differ only in `serverURI`.
     package var tlsSource: TLSContextSource?
 
-    /// A connected socket to use in place of the address, which must then be a Unix socket's. The caller closes it.
-    package var connectedSocket: CInt?
+    /// Opens each connection in place of the address, which must then be a Unix socket's. The client closes the socket.
+    package var openSocket: (@Sendable () async throws -> CInt)?
 
     /// The server's name in error messages, instead of its address.
     package var displayName: String?

@@ -31,4 +31,13 @@ package enum ContainerLabels {
         if service.restart.condition == .always, service.restart.maxRetries == nil { labels[restartStatus] = "running" }
         return labels
     }
+
+    /// Hides the values in a list of `KEY=VALUE`, except for the labels that only Stellar can set.
+    package static func withoutUsersValues(_ list: [String]) -> [String] {
+        list.flatMap { label in
+            let key = String(decoding: label.utf8.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self)
+            return key.hasPrefix("stellar.io/") || key.hasPrefix("containerd.io/")
+                ? [label] : Labels([key: ""]).withoutValues.list
+        }
+    }
 }

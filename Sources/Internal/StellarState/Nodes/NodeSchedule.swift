@@ -43,6 +43,11 @@ extension StoreBackend {
 
     package func trouble(of node: String) -> NodeTrouble? { get(node, from: Tables.nodeTrouble) }
 
+    /// The problems of these nodes' hosts, each as `NODE: PROBLEM`.
+    package func hostProblems(on nodes: some Sequence<String>) -> [String] {
+        Set(nodes).sorted().flatMap { node in (get(node, from: Tables.hostProblems) ?? []).map { "\(node): \($0)" } }
+    }
+
     /// Whether an operator ran `sctl node remove` for the node.
     package func isForgotten(_ node: String) -> Bool { entry(node, in: Tables.nodeInfo)?.isTombstone ?? false }
 

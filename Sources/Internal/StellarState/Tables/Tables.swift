@@ -22,9 +22,10 @@ package enum Tables {
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         volumeBackups.layout,
         subnets.layout, dnsRecords.layout,
-        proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout,
+        proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout, hostProblems.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
-        removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout, revisionKey.layout,
+        replacedAuthorities.layout, removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout,
+        revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
         crashLoops.layout, serverErrors.layout, restorePoints.layout,
@@ -230,6 +231,8 @@ package enum Tables {
     package static let imageUpdates: Table<String, ImageUpdates> = alertTable("image-updates/")
     /// Why host names have no certificate, by node and then by host name. Nodes without a failed order have no record.
     package static let certificateErrors: Table<String, [String: String]> = nodeTable("certificate-errors/")
+    /// What `stellar doctor` would report as problems of each node's host, with the fixes. Sound hosts have no record.
+    package static let hostProblems: Table<String, [String]> = nodeTable("host-problems/")
     /// When each node's proxy last crashed, in seconds since 1970.
     package static let proxyCrashes: Table<String, Int> = nodeTable("proxy-crashes/")
     /// Why the last delivery failed, by receiver.
@@ -288,6 +291,11 @@ package enum Tables {
     package static let admissionWindow: Table<String, AccessWindow> = accessTable("window/", codec: .json)
     /// The tokens with which new hosts join the cluster, by token id.
     package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
+    /// The notice of each CA whose rotation has begun, by its fingerprint.
+    package static let replacedAuthorities: Table<String, AccessReplacedAuthority> = accessTable(
+        "replaced-ca/",
+        codec: .json
+    )
     /// The issued credentials, keyed by `ROLE/NAME/PREFIX`, where `PREFIX` is the start of the certificate's fingerprint.
     package static let credentials: Table<String, AccessCredential> = accessTable(
         "credential/",

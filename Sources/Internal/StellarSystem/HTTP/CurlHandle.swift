@@ -67,7 +67,7 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
             guard let context else { return 1 }
             return Unmanaged<HTTPTransfer>.fromOpaque(context).takeUnretainedValue().isOver ? 1 : 0
         }
-        let check = request.allowsLocalAddresses ? nil : LocalAddressCheck(url: request.url)
+        let check = request.allowsAddress.map { AddressCheck(url: request.url, allows: $0) }
         check?.install(on: handle)
         let code = withExtendedLifetime((transfer, check)) {
             guard let body = request.body else { return curl_easy_perform(handle) }
@@ -79,9 +79,9 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
         }
         if let address = check?.refused {
             let message =
-                "refusing to connect to \(address), a loopback or link-local address; "
+                "refusing to connect to \(address), which is not a public address; "
                 + "to allow that, set the registry as 'server' in its hosts.toml"
-            return .failure(HTTPFailure(.localAddress, message))
+            return .failure(HTTPFailure(.refusedAddress, message))
         }
         return code == CURLE_OK ? .success(()) : .failure(failure(code))
     }

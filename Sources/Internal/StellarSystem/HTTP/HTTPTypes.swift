@@ -15,8 +15,8 @@ package struct HTTPRequest: Sendable {
     package var body: Data?
     package var tls: TLSSettings
     package var timeouts: HTTPTimeouts
-    /// Whether the request may go to a loopback or link-local address. Turn it off for a URL that a server chose.
-    package var allowsLocalAddresses = true
+    /// Decides whether the request may go to the IP address that its host has; see ``AddressScope``. With nil, any will do.
+    package var allowsAddress: (@Sendable (String) -> Bool)?
     /// Sends the request to this `address:port`, without resolving the URL's host or using a proxy.
     package var destination: String?
 
@@ -127,8 +127,8 @@ package struct HTTPFailure: Error, Sendable, Hashable, CustomStringConvertible {
         case timeout
         /// The request cannot be sent at all.
         case invalid
-        /// The host has a loopback or link-local address, which the request does not allow.
-        case localAddress
+        /// The host has an address that the request does not allow.
+        case refusedAddress
         /// The response is larger than the caller accepts.
         case tooLarge
     }
@@ -147,7 +147,7 @@ package struct HTTPFailure: Error, Sendable, Hashable, CustomStringConvertible {
     package var isTransient: Bool {
         switch kind {
         case .unreachable, .broken, .timeout, .unresolved: true
-        case .tls, .invalid, .localAddress, .tooLarge: false
+        case .tls, .invalid, .refusedAddress, .tooLarge: false
         }
     }
 }

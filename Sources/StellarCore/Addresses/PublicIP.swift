@@ -1,5 +1,3 @@
-import StellarCore
-
 /// Recognizes the internet's addresses, for both the installer and the daemon. The ranges for documentation count as public.
 package enum PublicIP {
     /// Carrier-grade NAT (RFC 6598), IPv4 over IPv6 (RFC 7335), link-local, multicast and reserved addresses.
