@@ -39,7 +39,7 @@ import Testing
             let missing = await finding(.http(port: port, path: "/x"))
             #expect(missing == .unhealthy("GET /x on port \(port): status 404"))
             let other = await finding(.http(.init(port: port, body: "ill")))
-            #expect(other == .unhealthy("GET / on port \(port): the response does not contain \"ill\""))
+            #expect(other == .unhealthy("GET / on port \(port): the response does not contain the expected text"))
         }
     }
 

@@ -7,7 +7,12 @@ struct PasswordGateTests {
     private static let hash = "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"
 
     private func attempt(_ password: String, from client: String = "a") -> PasswordQueue.Attempt {
-        PasswordQueue.Attempt(client: client, password: Array(password.utf8), hash: Array(Self.hash.utf8))
+        PasswordQueue.Attempt(
+            client: client,
+            password: Array(password.utf8),
+            hash: Array(Self.hash.utf8),
+            site: Array(Self.hash.utf8)
+        )
     }
 
     private func parse(_ credentials: String..., client: String = "192.0.2.1") -> PasswordQueue.Attempt? {
@@ -36,7 +41,7 @@ struct PasswordGateTests {
         #expect(parse("me:secret", "me:other") == nil)
         #expect(parse("me:secret\0more") == nil)
         #expect(parse("me:x", client: "2001:db8::1") == parse("me:x", client: "2001:db8::2"))
-        #expect(parse("me:x", client: "2001:db8::1") != parse("me:x", client: "2001:db8:0:1::1"))
+        #expect(parse("me:x", client: "2001:db8::1") != parse("me:x", client: "2001:db8:1::1"))
     }
 
     @Test func oneClientCannotFillTheQueue() {
@@ -71,6 +76,9 @@ struct PasswordGateTests {
         for id in 10..<10 + PasswordQueue.maximumChecks { _ = queue.request(id, attempt("x", from: "\(id)")) }
         #expect(queue.request(3, attempt("secret")) == [.respond(3, .correct)])
         #expect(queue.request(4, attempt("secret", from: "b")) == [.respond(4, .busy)])
+        var elsewhere = attempt("secret", from: "b")
+        elsewhere.site = []
+        #expect(queue.request(5, elsewhere).isEmpty)
     }
 
     @Test func anUnknownUserNeverPasses() {

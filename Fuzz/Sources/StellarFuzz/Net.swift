@@ -183,5 +183,5 @@ extension IPAMPluginRequest {
 /// The request with which Caddy has a visitor's password checked.
 func fuzzPassword(_ bytes: [UInt8]) {
     guard let attempt = PasswordGate.attempt(in: bytes) else { return }
-    precondition(attempt.password.count <= 72 && !attempt.password.contains(0), "libcrypt would read another password")
+    precondition(attempt.password.count < 512 && !attempt.password.contains(0), "libcrypt would read another password")
 }

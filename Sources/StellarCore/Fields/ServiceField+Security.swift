@@ -200,7 +200,7 @@ extension Service {
         case .exec(let command): service.healthCheck?.probe = .exec(command: hidden(command))
         case .http(let request):
             service.healthCheck?.probe = .http(
-                .init(port: request.port, path: "/\(Self.hiddenText)", status: request.status)
+                .init(port: request.port, path: String(request.path.prefix { $0 != "?" }), status: request.status)
             )
         default: break
         }

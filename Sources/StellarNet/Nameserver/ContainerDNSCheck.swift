@@ -20,22 +20,29 @@ package enum ContainerDNSCheck {
     private static let query: [UInt8] =
         [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 7] + Array("stellar".utf8) + [0, 0, 6, 0, 1]
 
-    /// Runs the check over UDP from one of the node's containers. Takes up to three seconds.
+    /// A container can have a firewall of its own, such as a VPN's kill switch.
+    private static let maximumContainers = 3
+
+    /// Runs the check over UDP from the node's containers, until one gets an answer. Takes up to three seconds for each.
     package static func run(stateDirectory: String) async -> Outcome {
         let outcome = try? await BlockingThreads.run { () -> Outcome in
-            for id in try Disk.names(in: "\(stateDirectory)/ns").sorted() {
+            var silent: [String] = []
+            for id in try Disk.names(in: "\(stateDirectory)/ns").sorted() where silent.count < maximumContainers {
                 let namespace = "\(stateDirectory)/ns/\(id)/net"
                 guard var session = try? RouteSession(namespace: namespace),
                     let gateway = try session.routes().compactMap(\.gateway).first
                 else { continue }
-                return try answers(gateway, from: namespace) ? .answered : .noAnswer(container: id)
+                guard let isAnswered = try? answers(gateway, from: namespace) else { continue }
+                if isAnswered { return .answered }
+                silent.append(id)
             }
-            return .noContainer
+            return silent.first.map { .noAnswer(container: $0) } ?? .noContainer
         }
         return outcome ?? .noContainer
     }
 
-    private static func answers(_ server: IPv4Address, from namespace: String) throws -> Bool {
+    /// Returns nil if the container's own rules keep it from sending the query.
+    private static func answers(_ server: IPv4Address, from namespace: String) throws -> Bool? {
         let socket = try SystemCallError.check(
             CStellar_netns_socket(namespace, AF_INET, Int32(SOCK_DGRAM.rawValue), 0),
             "open a socket in \(namespace)"
@@ -47,7 +54,8 @@ package enum ContainerDNSCheck {
         }
         guard status == 0 else { return false }
         var byte: UInt8 = 0
-        for _ in 0..<attempts where send(socket, query, query.count, 0) > 0 {
+        for _ in 0..<attempts {
+            if send(socket, query, query.count, 0) < 0, errno == EPERM { return nil }
             if recv(socket, &byte, 1, 0) > 0 { return true }
         }
         return false

@@ -16,8 +16,8 @@ package enum PasswordGate {
 
     /// A visitor's headers have about 32 KiB at most. The rest is for the accounts.
     fileprivate static let maximumRequestBytes = 2 << 20
-    /// bcrypt ignores the rest of a password.
-    private static let passwordBytes = 72
+    /// bcrypt reads only 72 bytes, but Caddy's cache tells longer passwords apart, so this one must too.
+    private static let maximumPasswordBytes = 500
 
     /// The value of ``accountsHeader``.
     ///
@@ -43,22 +43,23 @@ package enum PasswordGate {
         guard let authorization = header("Authorization"), let client = header(clientHeader),
             let first = accounts.first,
             String(decoding: authorization.prefix(6), as: UTF8.self).lowercased() == "basic ",
-            let given = pair(authorization.dropFirst(6))
+            let given = pair(authorization.dropFirst(6)), given.secret.count <= maximumPasswordBytes
         else { return nil }
         let account = accounts.first { $0.name == given.name }
         return PasswordQueue.Attempt(
             client: network(of: String(decoding: client, as: UTF8.self)),
-            password: Array(given.secret.prefix(passwordBytes)),
+            password: given.secret,
             hash: (account ?? first).secret,
+            site: first.secret,
             isKnownUser: account != nil
         )
     }
 
-    /// One IPv6 host can use any address of its /64.
+    /// One IPv6 customer can have a whole /48.
     private static func network(of address: String) -> String {
         var bytes = [UInt8](repeating: 0, count: 16)
         guard !address.contains("."), inet_pton(AF_INET6, address, &bytes) == 1 else { return address }
-        return "\(bytes.prefix(8))"
+        return "\(bytes.prefix(6))"
     }
 
     /// Takes over from any previous server, and serves until the process exits.

@@ -7,11 +7,13 @@ struct PasswordQueue {
 
     /// A password, from one client, for one account.
     struct Attempt: Sendable, Hashable {
-        /// An IPv4 address or an IPv6 /64.
+        /// An IPv4 address or an IPv6 /48.
         var client: String
         var password: [UInt8]
         /// The account's bcrypt hash.
         var hash: [UInt8]
+        /// Identifies the site's accounts.
+        var site: [UInt8] = []
         /// An unknown user is checked against another account's hash, so that the delay does not reveal which users exist.
         var isKnownUser = true
     }
@@ -25,8 +27,9 @@ struct PasswordQueue {
         case respond(RequestID, Verdict)
     }
 
-    /// Both count running and waiting checks. At the highest cost that an app may choose, one takes about a second.
-    static let maximumChecks = 16
+    /// These count running and waiting checks. At the highest cost that an app may choose, one takes about a second.
+    static let maximumChecks = 32
+    static let maximumChecksPerSite = 12
     static let maximumChecksPerClient = 3
     private static let maximumRemembered = 10_000
 
@@ -43,6 +46,7 @@ struct PasswordQueue {
         if correct.contains(attempt) { return [.respond(id, .correct)] }
         if requests[attempt] == nil {
             guard requests.count < Self.maximumChecks,
+                requests.keys.count(where: { $0.site == attempt.site }) < Self.maximumChecksPerSite,
                 requests.keys.count(where: { $0.client == attempt.client }) < Self.maximumChecksPerClient
             else { return [.respond(id, .busy)] }
             waiting.append(attempt)

@@ -378,8 +378,9 @@ struct AccessAttackTests {
             let (before, old) = (try certificate(), try await grant("alice"))
             async let rotation = node.run("cluster", "rotate")
             try await eventually("the new authority signs") { try certificate() != before }
-            let new = try await grant("eve")
+            try await expectValue(node.sctl("cluster", "access", "list")) { !$0.contains("alice") }
             try await expectStatus(rotation, 0)
+            let new = try await grant("eve")
             try await node.sctl("cluster", "access", "revoke", "eve")
             for login in [old, new] { try await expectValue(sctl(on: laptop, "login", login)) { $0.status != 0 } }
             try await node.sctl("cluster", "admission", "open", "1m")

@@ -49,7 +49,7 @@ struct DeployRoleTests {
     @Test func aLoginChoosesNoPrivateRegistryAndNoTagOfOthers() async throws {
         try await StellarCluster.withBusybox { cluster, node, _ in
             let deployer = try await Deployer(at: node)
-            for image in ["127.0.0.1:22/a", "localhost:22/a", "10.77.0.254:22/a"] {
+            for image in ["127.0.0.1:22/a", "x.localhost:22/a", "10.77.0.254:22/a"] {
                 let file = try node.file("lan.json", shellApp("lan", image, "true"))
                 for command in [
                     ["deploy", "-f", file], ["deploy", "--dry-run", "-f", file], ["images", "pull", image],

@@ -283,6 +283,12 @@ struct SecuredClusterTests {
             host.flags = ["--peer", first.address]
             try host.launch()
             try await eventually("the host waits") { host.logs("rotating its CA") }
+            for command in [["access", "grant", "eve", "--role", "admin"], ["token", "create"]] {
+                let result = try await first.inside(
+                    [BuiltProduct.path("sctl"), "--addr", first.socket, "cluster"] + command
+                )
+                #expect(result.status != 0 && result.errors.contains("rotating its CA"), "\(result)")
+            }
             try await first.sctl("cluster", "rotate")
             try await expectValue(first.sctl("cluster", "admission")) { $0.contains("closed") }
             try await first.sctl("cluster", "admission", "open", "5m")

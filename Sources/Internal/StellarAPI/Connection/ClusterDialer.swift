@@ -43,7 +43,8 @@ struct NodeConnection: Sendable {
         if isChosenNode, response.rehearsal || learned.isRehearsal { return response }
         learned.update(with: response, from: relay?.host.description ?? rpc.address.description)
         // A stolen node must not make the context forget the nodes that would expose it.
-        if !context.learned.api.allSatisfy(learned.api.contains) {
+        let known = context.learned
+        if !known.api.allSatisfy(learned.api.contains) || known.members.count > 1 && learned.members.count == 1 {
             do { try await verify?() } catch { return nil }
         }
         for (node, host) in learned.addressesToShare(own: context.ownNodes) {

@@ -66,12 +66,14 @@ struct RotationCheck: Sendable, Equatable {
             end(after: Self.limit)
             var pending = addresses.count
             var pendingPublic = addresses.count(where: \.isPublic)
+            // With one public node, the others are all at private addresses, and that node may be the stolen one.
+            let hasPublicWitness = addresses.count { $0.isPublic && !$0.description.hasPrefix("[") } > 1
             while pending > 0, case .settled(let isPublic, let response)? = try await group.next() {
                 if response?.replaces(authority) == true { throw failure }
                 pending -= 1
                 guard isPublic else { continue }
                 pendingPublic -= 1
-                if pendingPublic == 0 { end(after: Self.grace) }
+                if pendingPublic == 0, hasPublicWitness { end(after: Self.grace) }
             }
         }
     }

@@ -105,8 +105,9 @@ extension SSHHost {
         guard !hasUsersConnection, lstat(directory, &status) == 0, status.st_mode == S_IFDIR | 0o700,
             status.st_uid == geteuid()
         else { return ["-o", "ControlMaster=no"] }
-        // One address can be another host for an sctl with other contexts, as in a container or a network namespace.
-        let owner = Digest.sha256(Array(clientConfigurationDirectories.joined().utf8)).hexadecimal.prefix(8)
+        // One address can be another host under another alias, or for an sctl with other contexts, as in a container.
+        let owner = Digest.sha256(Array((clientConfigurationDirectories + [destination]).joined().utf8)).hexadecimal
+            .prefix(8)
         let settings = ["Master=auto", "Path=\(directory)/\(owner)%C", "Persist=\(Self.persistence)"]
         return settings.flatMap { ["-o", "Control\($0)"] }
     }

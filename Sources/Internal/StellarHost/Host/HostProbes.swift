@@ -124,7 +124,8 @@ package struct HostProbes: ProbeBackend {
     }
 
     private func get(_ request: HealthCheck.Request, _ address: IPv4Address, _ timeout: Duration) async -> ProbeResult {
-        let what = "GET \(request.path) on port \(request.port)"
+        // Every role reads the result, and the query or the expected text may be secret.
+        let what = "GET \(request.path.prefix { $0 != "?" }) on port \(request.port)"
         var headers = ["Host": "\(address):\(request.port)", "User-Agent": "stellar", "Accept": "*/*"]
         for (name, value) in request.headers {
             // Header names are case-insensitive.
@@ -144,7 +145,7 @@ package struct HostProbes: ProbeBackend {
                 return .unhealthy("\(what): status \(response.status)")
             }
             return response.contains(request.body)
-                ? .healthy : .unhealthy("\(what): the response does not contain \"\(request.body)\"")
+                ? .healthy : .unhealthy("\(what): the response does not contain the expected text")
         } catch is NoHTTPResponse {
             return .unhealthy("\(what): no HTTP response within \(GoDuration.format(timeout))")
         } catch {

@@ -27,7 +27,13 @@ extension ImageExchange {
             }
             var addresses = await HostResolver.addresses(of: host, includesIPv6: true, clock: cluster.clock)
             // libcurl does not ask the resolver for these names.
-            if Loopback.contains(host) { addresses.insert("127.0.0.1") }
+            if Loopback.contains(host) || host.hasSuffix(".localhost") { addresses.insert("127.0.0.1") }
+            guard !addresses.isEmpty || !OutboundProxy.environment.isEmpty else {
+                throw StellarError(
+                    .unavailable,
+                    "registry \(domain) cannot be resolved; check the name and the node's DNS"
+                )
+            }
             guard let address = addresses.sorted().first(where: { AddressScope(of: $0) != .internet }) else { continue }
             try requester.requireAdmin(
                 because: "no app uses the registry \(domain) yet, and its address \(address) is not public"

@@ -107,9 +107,10 @@ package struct AccessRecords: Sendable {
         try await add(node)
     }
 
-    /// Removes the record of a certificate that is already invalid, without revoking it.
-    package func remove(_ credential: AccessCredential) async throws {
-        try await store.write([Tables.credentials.delete(Self.key(of: credential))])
+    /// Removes the records of certificates without revoking them, which would also close their connections.
+    package func unlist(_ credentials: [AccessCredential]) async throws {
+        guard !credentials.isEmpty else { return }
+        try await store.writeAndReplicate(credentials.map { Tables.credentials.delete(Self.key(of: $0)) })
     }
 
     /// Revokes a certificate on all nodes.

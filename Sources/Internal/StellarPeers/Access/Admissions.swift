@@ -91,12 +91,7 @@ package final class Admissions: Sendable {
         let (hello, nonces) = try await greet(requests, responses)
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
         // A rotation in progress does not include this host, so it would keep trusting the old CA.
-        guard !authority.isInRotation else {
-            throw StellarError(
-                .unavailable,
-                "the cluster is rotating its CA; if the rotation failed, run it again: \(Remedy("cluster", "rotate"))"
-            )
-        }
+        try authority.requireSettled()
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
         try await check(hello.name)
         let nodes = records.store.machines + [identity.own.name]

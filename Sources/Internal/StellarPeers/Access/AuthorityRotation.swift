@@ -46,49 +46,47 @@ package struct AuthorityRotation: Sendable {
                     + "adds it again. Start or remove it first, or run: \(Remedy("cluster", "rotate", "--force"))"
             )
         }
-        let included = await nodes().filter { node in !offline.contains { $0.id == node.id } }
-        let steps = RecoverySteps(
-            store: cluster.store,
-            nodes: (included.map(\.id), offline.map(\.id)),
-            logins: (credentials.records.allCredentials() + credentials.bearerTokens.credentials)
-                .filter { $0.role != AccessRole.node.rawValue }.map(\.name),
-            now: cluster.clock.unixSeconds
-        ).lines
         try await pauseBackups()
-        let identity = credentials.identity
-        try await credentials.records.addNotice(ofReplacing: identity.authority)
-        let new = try CertificateAuthority.make(cluster: identity.own.cluster)
-        // A login granted after this point may come from the new CA, so it must stay listed to be revocable.
-        let logins = credentials.records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
-        for step in [Step.accept, .use, .finish] {
+        try await credentials.records.addNotice(ofReplacing: credentials.identity.authority)
+        let new = try CertificateAuthority.make(cluster: credentials.identity.own.cluster)
+        func perform(_ step: Step) async throws -> [String] {
             let request = PeerNodeChangeAuthorityRequest.with {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
             }
+            let included = await nodes().filter { node in !offline.contains { $0.id == node.id } }
             let shares = await cluster.everywhere(
-                nodes().filter { node in !offline.contains { $0.id == node.id } },
+                included,
                 here: { try await apply(request) },
                 there: { try await $0.changeAuthority(request) }
             )
             if let failure = shares.firstFailure() {
+                let retry = Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : []))
                 throw StellarError(
                     .unavailable,
-                    "\(failure); \(Self.state(afterFailing: step)). To try again: \(Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : [])))"
+                    "\(failure); \(Self.state(afterFailing: step)). To try again: \(retry)"
                 )
             }
             try await cluster.clock.sleep(for: Self.pause)
+            return included.map(\.id)
         }
-        for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
-        for login in logins { try await credentials.records.remove(login) }
-        try await credentials.bearerTokens.revoke { _ in true }
-        return steps
+        // No node grants access from here on. An old login must end before any signs with the new CA, or it could renew itself.
+        let accepting = try await perform(.accept)
+        await cluster.store.sync(with: accepting.filter { $0 != cluster.own.id })
+        let logins = try await credentials.endAllLogins()
+        _ = try await perform(.use)
+        let current = try await perform(.finish)
+        return RecoverySteps(
+            store: cluster.store,
+            nodes: (current, offline.map(\.id)),
+            logins: logins,
+            now: cluster.clock.unixSeconds
+        ).lines
     }
 
-    /// A login trusts only the CA that issued it, so it stops working as soon as a node has its new certificate.
     private static func state(afterFailing step: Step) -> String {
         guard step != .accept else { return "this attempt replaced no certificates, and the old CA is still valid" }
         let accepting = step == .use ? "the nodes still accept" : "some nodes may still accept"
-        return "\(accepting) the old CA, but old logins cannot connect to nodes that have switched to the new one, "
-            + "so use SSH or run sctl on a node"
+        return "\(accepting) the old CA, but all logins have ended, so use SSH or run sctl on a node"
     }
 
     private func pauseBackups() async throws {
@@ -137,4 +135,13 @@ package struct AuthorityRotation: Sendable {
 extension CertificateAuthority {
     /// Whether the bundle contains both the old and the new CA certificate.
     var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
+
+    /// Throws during a rotation, in which the holder of the old key must not get anything from the new one.
+    func requireSettled() throws(StellarError) {
+        guard isInRotation else { return }
+        throw StellarError(
+            .unavailable,
+            "the cluster is rotating its CA; if the rotation failed, run it again: \(Remedy("cluster", "rotate"))"
+        )
+    }
 }

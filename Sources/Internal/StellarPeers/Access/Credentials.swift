@@ -58,6 +58,7 @@ package struct Credentials: Sendable {
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
         guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
         let (now, authority, key) = (WallClock.now(), try identity.authority, try KeyPair())
+        try authority.requireSettled()
         let expiry = now + lifetime.components.seconds
         var response = AccessGrantResponse()
         response.credential = .with {
@@ -95,6 +96,18 @@ package struct Credentials: Sendable {
             throw StellarError(.notFound, "no login named \(name); see: \(Remedy("cluster", "access", "list"))")
         }
         for credential in found { try await records.revoke(credential) }
+    }
+
+    /// Ends all logins and tokens on the nodes that are up. Calls in progress continue.
+    ///
+    /// - Returns: The names of the logins.
+    func endAllLogins() async throws -> [String] {
+        let logins = records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
+        let names = (logins + bearerTokens.credentials).map(\.name)
+        try await bearerTokens.revoke { _ in true }
+        for token in records.allTokens() { try await records.setToken(token.id, nil) }
+        try await records.unlist(logins)
+        return names
     }
 
     /// Revokes the certificates of a node.
@@ -136,9 +149,7 @@ package struct Credentials: Sendable {
         if let same = known.first(where: { $0.fingerprint == own.fingerprint }) { own.created = same.created }
         if !known.contains(own) { try await records.add(own) }
         // Remove stale entries from a restored backup.
-        for other in known where other.cluster != own.cluster && other.fingerprint != own.fingerprint {
-            try await records.remove(other)
-        }
+        try await records.unlist(known.filter { $0.cluster != own.cluster && $0.fingerprint != own.fingerprint })
     }
 
     private func all(of name: String, areNodes: Bool) -> [AccessCredential] {
