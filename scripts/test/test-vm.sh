@@ -17,6 +17,21 @@ trap '[ -n "${KEEP:-}" ] || "$machines" down; rm -rf "$work"' EXIT
 sctl() { laptop "$bin/sctl" "$@"; }
 address() { echo "10.78.0.1$1"; }
 
+# Ubuntu 25.04 and later confine bwrap and wg. Debian ships the first of these profiles, but does not load it.
+loads_ubuntus_profiles() {
+    local wg='abi <abi/4.0>, include <tunables/global> profile wg /usr/bin/wg flags=(attach_disconnected) {
+        include <abstractions/base> include <abstractions/nameservice> capability net_admin, capability net_bind_service,
+        network, /usr/bin/wg mr, /etc/wireguard/{,**} r, }'
+    for number in 1 2; do
+        quietly on $number "apt-get update && apt-get install -y --no-install-recommends apparmor apparmor-profiles bubblewrap \
+            wireguard-tools && cd /etc/apparmor.d && cp /usr/share/apparmor/extra-profiles/bwrap-userns-restrict . &&
+            echo '$wg' > wg && apparmor_parser --replace bwrap-userns-restrict wg"
+    done
+    on 1 'touch /root/file && ! bwrap --bind / / --cap-add CAP_CHOWN chown 999 /root/file'
+    has 'Permission denied' on 1 'wg genkey > /root/file; ip link add own type wireguard; wg set own private-key /root/file 2>&1;
+        ip link delete own'
+}
+
 installs() {
     # Emulated machines are too slow for the default timeouts.
     on 1 "echo '{\"ConnectionType\": \"wan\", \"CNITimeout\": \"120s\"}' > /etc/stellar.json"
@@ -37,6 +52,17 @@ confines_containers() {
     has 'stellar-default (enforce)' sctl exec shop.web.0 -- cat /proc/1/attr/current /proc/self/attr/current
     has 'AppArmor confines' on 1 'stellar doctor'
     on 1 '! journalctl _PID=$(systemctl show -P MainPID stellar) | grep -E "cannot drop the|Failed to"'
+}
+
+# Only root's capabilities let the sandbox read this directory and give it back its owner.
+restores_another_users_files() {
+    sctl exec shop.db -- sh -c 'mkdir -m 700 /data/own && echo saved > /data/own/row && chown -R 999 /data/own'
+    sctl backups setup /srv/backups > /dev/null
+    sctl backups run
+    sctl exec shop.db -- rm -r /data/own
+    sctl backups restore shop --yes
+    has '999 saved' sctl exec shop.db -- sh -c 'echo $(stat -c %u /data/own) $(cat /data/own/row)'
+    serves
 }
 
 stops_cleanly_at_a_reboot() {
@@ -73,5 +99,5 @@ survives_a_restart_of_networkd() {
 write_project
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' "$work" "$work" > "$work/storage.conf"
 export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=$work/storage.conf
-steps installs falls_back_to_wireguard deploys_behind_ufw confines_containers stops_cleanly_at_a_reboot \
-    survives_a_power_cut_after_a_pull survives_a_restart_of_networkd
+steps loads_ubuntus_profiles installs falls_back_to_wireguard deploys_behind_ufw confines_containers \
+    restores_another_users_files stops_cleanly_at_a_reboot survives_a_power_cut_after_a_pull survives_a_restart_of_networkd

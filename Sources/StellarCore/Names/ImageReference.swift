@@ -49,10 +49,6 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         ImageReference(domain: domain, path: path, tag: digest == nil ? tag : nil, digest: digest)
     }
 
-    /// The name under which nodes store an image that a user asked for. A tag beside a digest is only the user's claim, and
-    /// must not become the answer for others who ask for that tag.
-    package var requested: ImageReference { isPushed ? self : untagged }
-
     /// The reference without its digest, if it has a tag.
     package var unpinned: ImageReference {
         ImageReference(domain: domain, path: path, tag: tag, digest: tag == nil ? digest : nil)

@@ -32,12 +32,33 @@ extension ContainerRuntime {
         return try session(reference, options, timeouts: timeouts, retry: retry)
     }
 
-    /// Returns the digest of the newest local image with this name, or nil if there is none.
+    /// Returns the digest of the newest local image with this name, or nil if there is none. An image that was pulled as
+    /// `TAG@DIGEST` counts for its tag only after ``markResolved(_:)``.
     package func localDigest(_ reference: String) async throws -> String? {
         try await imageErrors {
             let name = try ImageReference.parsing(reference).description
-            let named = try await imageRecords().filter { $0.isNamed(name) }
-            return named.max { $0.updatedAt.date < $1.updatedAt.date }?.target.digest
+            let named = try await imageRecords().filter { $0.name == name || $0.isNamed(name) && $0.isResolved }
+            return named.max { $0.arrival < $1.arrival }?.target.digest
+        }
+    }
+
+    /// Records that a registry gave these digests for their tags.
+    ///
+    /// - Parameter names: Each as `TAG@DIGEST`. Those that the node lacks are ignored.
+    package func markResolved(_ names: Set<String>) async throws {
+        try await imageErrors {
+            let unmarked = try await imageRecords().filter { names.contains($0.name) && !$0.isResolved }
+            for image in unmarked.sorted(by: { $0.arrival < $1.arrival }) {
+                var update = ContainerdImagesUpdateImageRequest()
+                update.image.name = image.name
+                update.image.labels = [ContentLabels.resolved: "true"]
+                update.updateMask.paths = ["labels.\(ContentLabels.resolved)"]
+                let _: ContainerdImagesUpdateImageResponse = try await call(
+                    ImagesMethod.update,
+                    update,
+                    naming: "image \(image.name)"
+                )
+            }
         }
     }
 
@@ -69,6 +90,11 @@ extension ContainerRuntime {
 }
 
 extension ContainerdImagesImage {
+    fileprivate var isResolved: Bool { labels[ContentLabels.resolved] != nil }
+
+    /// When the name got its present image. A name with a digest always has the same one.
+    var arrival: Date { (name.contains("@") ? createdAt : updatedAt).date }
+
     /// Whether the image has this name, with or without a digest suffix, as in `redis:alpine@sha256:…`.
     func isNamed(_ name: String) -> Bool { self.name == name || self.name.hasPrefix(name + "@") }
 }

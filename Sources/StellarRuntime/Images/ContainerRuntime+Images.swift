@@ -235,7 +235,7 @@ extension ImageInfo {
             mediaType: image.target.mediaType,
             size: size,
             created: image.hasCreatedAt ? image.createdAt.date : nil,
-            updated: image.hasUpdatedAt ? image.updatedAt.date : nil,
+            updated: image.hasUpdatedAt ? image.arrival : nil,
             labels: image.labels
         )
     }

@@ -11,6 +11,8 @@ package enum ContentLabels {
     package static let pull = "stellar.io/pull"
     /// Marks the images that Stellar brought to the node, which are the only ones that it cleans up.
     package static let managed = "stellar.io/managed"
+    /// Marks an image named `TAG@DIGEST` whose digest the registry gave for that tag. Anyone can ask for any such name.
+    package static let resolved = "stellar.io/resolved"
     /// The longest label that containerd accepts, key and value together.
     package static let maximumLength = 4096
 

@@ -74,6 +74,9 @@ struct DeployRoleTests {
             for command in [["images", "pull", claimed], ["run", claimed, "true"]] {
                 try await requireStatus(deployer.run(command), 0)
             }
+            // This keeps the digest, which the registry has never given for the tag.
+            let unpinned = shellApp("pr", site, "sleep 601", #", "pull_policy": "missing""#)
+            try await requireStatus(deployer.run(["deploy", "-f", node.file("pr.json", unpinned)]), 0)
             let production = shellApp("prod", site, "sleep 600", #", "pull_policy": "missing""#)
             try await node.sctl("deploy", "-f", node.file("prod.json", production))
             try await expectEqual(node.sctl("exec", "pr", "--", "ls", "/data"), "/data\n")

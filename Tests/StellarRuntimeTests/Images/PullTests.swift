@@ -490,6 +490,8 @@ struct PullTests {
             try await expectNil(runtime.localDigest(name))
             let first = try await runtime.registryDigest(name)
             try await runtime.pull("\(name)@\(first)")
+            try await expectNil(runtime.localDigest(name))
+            try await runtime.markResolved(["\(name)@\(first)"])
             try await expectEqual(push("two"), name)
             let second = try await runtime.registryDigest(name)
             let local = try await runtime.localDigest(name)

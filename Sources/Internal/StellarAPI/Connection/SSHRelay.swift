@@ -16,15 +16,17 @@ final class SSHRelay: Sendable {
         /// Its standard error, unless that is the user's.
         var errors: CInt?
 
-        /// Returns the exit status.
+        /// Returns the exit status. Blocking.
+        ///
+        /// - Parameter patience: The milliseconds that ssh gets to exit by itself.
         @discardableResult
-        func end(isRunning: Bool = true) -> Int {
-            // SIGTERM lets ssh restore the terminal, but it may have inherited that signal as ignored.
-            var status: CInt = 0
-            for attempt in 0... where isRunning || attempt > 0 {
-                guard waitpid(pid, &status, WNOHANG) == 0 else { break }
-                if isRunning || attempt > 2000 { kill(pid, attempt < 100 ? SIGTERM : SIGKILL) }
-                usleep(500)
+        func end(patience: Int = 0) -> Int {
+            var (status, waited) = (CInt(0), 0)
+            while waitpid(pid, &status, WNOHANG) == 0 {
+                // SIGTERM lets ssh restore the terminal, but it may have inherited that signal as ignored.
+                if waited >= patience { kill(pid, waited < patience + 50 ? SIGTERM : SIGKILL) }
+                usleep(1000)
+                waited += 1
             }
             for descriptor in [socket, errors].compactMap(\.self) { StellarPlatform.close(descriptor) }
             return Int(status >> 8 & 0xFF)
@@ -87,7 +89,7 @@ final class SSHRelay: Sendable {
         errors.removeLast(
             errors.count - max(recv(session.errors ?? -1, &errors, Self.maximumText, CInt(MSG_DONTWAIT)), 0)
         )
-        let status = session.end(isRunning: output.count >= Self.maximumText)
+        let status = session.end(patience: 5000)
         throw failure(status: status, output: Self.lastLine(of: output), error: Self.lastLine(of: errors))
     }
 

@@ -93,7 +93,7 @@ struct ImageService: Sendable {
     ) async throws {
         let image: String
         do {
-            image = try StellarCore.ImageReference.parse(request.image).requested.description
+            image = try StellarCore.ImageReference.parse(request.image).description
         } catch {
             throw RPCError(.invalidArgument, "image: \(error)")
         }

@@ -35,12 +35,13 @@ struct HostExaminer: Sendable {
             seen.dataProblem = StoreArea.formatProblem(configuration)
         }
         seen.daemon = daemon
+        seen.isClockSynchronized = await isClockSynchronized()
         seen.space = space()
         (seen.attempts, seen.containerd) = (await attempts, await containerd)
         return seen
     }
 
-    /// Collects the facts for ``Examination/hostFindings``.
+    /// Collects the facts for ``Examination/hostFindings``, except the clock.
     func examineRunningNode() async -> Examination {
         guard geteuid() == 0 else { return Examination(isRoot: false) }
         var seen = await examineHost()
@@ -56,7 +57,6 @@ struct HostExaminer: Sendable {
         seen.controllers = ProcFile.read("/sys/fs/cgroup/cgroup.controllers").map {
             Set($0.split(whereSeparator: \.isWhitespace).map(String.init))
         }
-        seen.isClockSynchronized = await isClockSynchronized()
         seen.runcVersion = await runcVersion()
         if (try? HostProgram.path(of: "bwrap")) != nil { seen.sandboxFailure = await Sandbox.failure() }
         seen.link = link()
@@ -118,7 +118,7 @@ struct HostExaminer: Sendable {
     }
 
     /// Asks systemd (timedatectl(1)). Returns nil if that fails.
-    private func isClockSynchronized() async -> Bool? {
+    func isClockSynchronized() async -> Bool? {
         guard case .ended(.exited(0), let output, _) = await outcome("timedatectl", ["show", "-p", "NTPSynchronized"])
         else { return nil }
         return String(decoding: output, as: UTF8.self).hasPrefix("NTPSynchronized=yes")

@@ -11,6 +11,8 @@ final class HostWatch: Sendable {
     private static let interval = Duration.seconds(60)
     /// So that a fix shows soon.
     private static let intervalWithProblems = Duration.seconds(10)
+    /// Each query starts a systemd service, which writes to the journal.
+    private static let clockInterval = Duration.seconds(3600)
     /// Keeps the checks out of the daemon's startup.
     private static let delay = Duration.seconds(2)
 
@@ -28,9 +30,15 @@ final class HostWatch: Sendable {
         context.warnings.register(.node) { self.lines(.warning) }
         let examiner = HostExaminer(configuration: context.configuration)
         var pause = Self.delay
+        var nextClockCheck = context.clock.now
         var suspected: Set<Finding> = []
         while (try? await context.clock.sleep(for: pause)) != nil {
-            let found = await examiner.examineRunningNode().hostFindings
+            var seen = await examiner.examineRunningNode()
+            if context.clock.now >= nextClockCheck {
+                seen.isClockSynchronized = await examiner.isClockSynchronized()
+                if seen.isClockSynchronized == true { nextClockCheck = context.clock.now + Self.clockInterval }
+            }
+            let found = seen.hostFindings
             guard !Task.isCancelled else { return }
             // A check can fail once for a passing reason, as when its container stops.
             findings.withLock { $0 = found.filter { $0.grade != .problem || suspected.contains($0.withoutDetail) } }

@@ -11,6 +11,8 @@ import SwiftProtobuf
 /// Provides the registry credentials and the peer nodes for an image pull.
 package protocol PullSettings: Sendable {
     func options(for image: String) -> PullOptions
+    /// Lets the images whose digests deploys have looked up stand for their tags.
+    func markResolvedImages() async
 }
 
 /// Implements `RuntimeBackend` on containerd, through ``ContainerRuntime``.
@@ -78,7 +80,10 @@ package struct ContainerdBackend: RuntimeBackend {
         }
     }
 
-    package func localDigest(_ reference: String) async throws -> String? { try await runtime.localDigest(reference) }
+    package func localDigest(_ reference: String) async throws -> String? {
+        await pulls.markResolvedImages()
+        return try await runtime.localDigest(reference)
+    }
 
     package func hasImage(_ reference: String, snapshotter: String) async throws -> Bool {
         try await runtime.image(reference, snapshotter: snapshotter) != nil

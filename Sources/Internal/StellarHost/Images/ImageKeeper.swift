@@ -79,10 +79,20 @@ package final class ImageKeeper: PullSettings {
         }
         await fillReserve()
         await cleanup.run(on: [store.changes(in: Tables.history)], waitsFirst: true) {
+            // An app's history goes with the app, but its images stay as a cache.
+            await markResolvedImages()
             try await cluster.clock.sleep(for: Self.delay)
             try await cleanUp()
         }
         await copied
+    }
+
+    package func markResolvedImages() async {
+        let names = Set(store.keys(in: Tables.history).map(\.parent)).flatMap {
+            AppHistory(of: $0, in: store).resolvedImages
+        }
+        // An image that stays unmarked is looked up in its registry.
+        try? await runtime.markResolved(Set(names))
     }
 
     /// The images of the apps' current revisions, of the deploys in progress, and of the restore points.

@@ -127,7 +127,7 @@ extension ReplicaCommands {
     private func container(of start: ReplicaExecStart, by requester: Requester) throws -> Separate {
         var image: ImageReference
         do {
-            image = try ImageReference.parse(start.image).requested
+            image = try ImageReference.parse(start.image)
         } catch {
             throw StellarError(.invalidArgument, error.description)
         }

@@ -138,8 +138,8 @@ struct ImageResolver {
             return context.store.get(app, from: Tables.imageUpdates)?.removed ?? [:]
         }
         var known = current.images
-        // The services of an inactive profile have their digests in their image names. Any other is only a user's claim.
-        for image in current.app.services.filter({ $0.replicas == 0 }).compactMap({ ImageReference($0.image) })
+        // The services of an inactive profile have their digests in their image names.
+        for image in current.app.services.compactMap({ ImageReference($0.image) })
         where known["\(image.unpinned)"] == nil {
             known["\(image.unpinned)"] = image.digest
         }

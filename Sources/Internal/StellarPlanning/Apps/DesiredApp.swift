@@ -223,9 +223,9 @@ extension Slot {
 
 extension Service {
     fileprivate func pinned(to images: [String: String]) -> Service {
-        guard let reference = ImageReference(image), images[image] ?? reference.digest != nil else { return self }
+        guard let digest = images[image], let reference = ImageReference(image) else { return self }
         var service = self
-        service.image = (images[image].map(reference.pinned) ?? reference.requested).description
+        service.image = reference.pinned(to: digest).description
         return service
     }
 

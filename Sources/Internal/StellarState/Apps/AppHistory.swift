@@ -343,3 +343,17 @@ extension DesiredApp {
             ?? image
     }
 }
+
+extension AppHistory {
+    /// The images, as `TAG@DIGEST`, whose digests a deploy has looked up. A digest that an earlier version had in an image's name is
+    /// left out, because a deploy keeps it without asking the registry.
+    package var resolvedImages: Set<String> {
+        var (resolved, claimed) = (Set<String>(), Set<String>())
+        for release in revisions.reversed().map(\.release) {
+            let pinned = release.images.compactMap { ImageReference($0)?.pinned(to: $1).description }
+            resolved.formUnion(pinned.filter { !claimed.contains($0) })
+            claimed.formUnion(release.app.services.map(\.image))
+        }
+        return resolved
+    }
+}
