@@ -344,6 +344,13 @@ retire_identity() {
     mv "$data/pki" "$data/pki.replaced"
 }
 
+# Prints the last commands that this node received, each with its time in UTC. An event's type follows a unit separator.
+recent_commands() {
+    log=$(setting DataDir /var/lib/stellar)/events.log
+    cat "$log.2" "$log.1" "$log" 2> /dev/null |
+        sed -nE 's/^(.{10})T(.{8})[^ ]* stdout F ([^\x1f]*)\x1f(command|call)(\x1f.*)?$/\1 \2  \3/p' | tail -n 20
+}
+
 # Prints the problems and warnings of `stellar doctor`, each with its fix.
 doctor() {
     timeout 60 stellar doctor --config $config 2> /dev/null | sed -nE 's/^(problem|warning) +/Warning: /p; s/^ +→ /  To fix it: /p'
@@ -551,6 +558,6 @@ case $command in
     send) send_to_ports "$@" ;;
     upload) save_upload "$@" ;;
     facts | doctor | repair | grant | configure | start | restart | received | reach) "$command" "$@" ;;
-    retire_identity | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    recent_commands | retire_identity | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

@@ -46,6 +46,8 @@ final class FakeNodes: Sendable {
         var witnesses: Set<String> = []
         /// The nodes that never respond to those calls.
         var hanging: Set<String> = []
+        /// By node, a replica that the next `apply` reports as cancelled, as a daemon does when it stops.
+        var stopping: [String: ContainerID] = [:]
         /// The nodes that have been alive for a long time. The others have just joined.
         var settled: Set<String> = []
         /// Runs before each call between nodes; may throw, or take a node down.
@@ -306,7 +308,11 @@ final class FakeNodes: Sendable {
             by requester: Requester,
             _ progress: @escaping ProgressHandler
         ) async throws -> AppOutcome {
-            try await called("apply") { try await $0.apply(record, occasion, progress) }
+            try await called("apply") { node in
+                let outcome = try await node.apply(record, occasion, progress)
+                guard let id = nodes.state.withLock({ $0.stopping.removeValue(forKey: name) }) else { return outcome }
+                return AppOutcome(failures: [SlotFailure(id, CancellationError())])
+            }
         }
 
         func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {

@@ -84,6 +84,19 @@ struct ReadinessTests {
         }
     }
 
+    @Test func aDaemonThatStopsDuringADeployDoesNotFailIt() async throws {
+        try await FakeNodes.withGossip { nodes in
+            var app = app()
+            app.services[0].node = "n2"
+            try await nodes["n1"].apps.create(app) { _ in }
+            app.services[0].image += "2"
+            nodes.state.withLock { $0.stopping = ["n2": ContainerID(app: "demo", service: "web", replica: 0)] }
+            let log = ProgressLog()
+            _ = try await nodes["n1"].apps.commands.run(.deploy(app), log.report)
+            #expect(log.all.contains { $0.message.contains("its daemon is stopping") }, "\(log.all)")
+        }
+    }
+
     @Test func aRestartThatReachesNoNodeFails() async throws {
         try await FakeNodes.withGossip { nodes in
             var app = app()

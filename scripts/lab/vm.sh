@@ -38,7 +38,8 @@ build_image() {
     rm -rf "$dir/root"
     mkdir -p "$dir"
     [ -e "$dir/key" ] || ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
-    "$(dirname "$0")/server-image.sh" trixie "$dir/root" --variant=minbase --include=apparmor,linux-image-cloud-amd64,udev
+    MORE_PACKAGES=apparmor-profiles "$(dirname "$0")/server-image.sh" trixie "$dir/root" \
+        --variant=minbase --include=apparmor,linux-image-cloud-amd64,udev
     customize "$dir/root"
     rm -f "$dir/root/etc/dpkg/dpkg.cfg.d/99mmdebstrap"
     cp "$dir"/root/boot/vmlinuz-* "$dir/kernel"

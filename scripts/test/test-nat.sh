@@ -285,6 +285,8 @@ hidden() {
 # Replacing the only public server
 
 serves_a_site_through_one_server() {
+    # A shell that sets the terminal's title prints text without a newline.
+    on 1 'sed -i "1i printf title" /root/.bashrc'
     sctl cluster init root@server1
     has 'cannot open a tunnel to server3, so it joins as a hidden node' sctl node add root@server3
     { database 'x-stellar: {node: server3}'; web_service web 1 'x-stellar: {node: server3}'; } > compose.yaml
@@ -322,8 +324,22 @@ replaces_it_after_its_death() {
     healthy 3 4
 }
 
+asks_before_a_site_rejoins_after_a_rotation() {
+    "$machines" site1 cut
+    eventually alive 4
+    sctl cluster rotate --force
+    on 3 'sctl cluster access grant mallory --role admin'
+    "$machines" site1 restore
+    refused 'granted access to mallory' sctl node add root@server3
+    alive 4
+    has 'connected to the cluster again' sctl node add --yes root@server3
+    serves_version 1 1 web
+    healthy 3 4
+}
+
 relay() {
-    steps serves_a_site_through_one_server replaces_it_while_the_site_is_offline reconnects_the_site replaces_it_after_its_death
+    steps serves_a_site_through_one_server replaces_it_while_the_site_is_offline reconnects_the_site replaces_it_after_its_death \
+        asks_before_a_site_rejoins_after_a_rotation
     logged_servers='1 3' steps never_crashed
 }
 

@@ -57,10 +57,11 @@ confines_containers() {
 # Only root's capabilities let the sandbox read this directory and give it back its owner.
 restores_another_users_files() {
     sctl exec shop.db -- sh -c 'mkdir -m 700 /data/own && echo saved > /data/own/row && chown -R 999 /data/own'
-    sctl backups setup /srv/backups > /dev/null
-    sctl backups run
+    sctl volumes export shop.data > "$work/data.tar"
     sctl exec shop.db -- rm -r /data/own
-    sctl backups restore shop --yes
+    sctl stop shop.db
+    "$machines" run "$bin/sctl" volumes import shop.data < "$work/data.tar"
+    sctl start shop.db
     has '999 saved' sctl exec shop.db -- sh -c 'echo $(stat -c %u /data/own) $(cat /data/own/row)'
     serves
 }

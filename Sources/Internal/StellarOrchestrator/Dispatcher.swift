@@ -84,7 +84,11 @@ struct Dispatcher {
                             // Store the returned replica statuses now instead of waiting for gossip, so that `sctl` shows
                             // current statuses right after the command.
                             try? await context.store.take(outcome.statuses)
-                            return outcome
+                            guard !Task.isCancelled, outcome.failures.contains(where: { $0.code == .cancelled }) else {
+                                return outcome
+                            }
+                            // That says nothing about the replicas, which the next daemon starts.
+                            node = node.unanswered("its daemon is stopping")
                         }
                     } catch let error as NodeUnreachable {
                         node = node.unanswered(error.reason.message)

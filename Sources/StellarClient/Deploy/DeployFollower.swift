@@ -51,6 +51,8 @@ struct DeployFollower<Time: Clock<Duration>> {
                 }
                 let history = try await client.history(of: app)
                 if let result = try outcome(of: version, given: status, history: history) { return result }
+            } catch let error as DeployError where error.outcome == .waitingForNode && clock.now < deadline {
+                // The node's daemon may only be restarting.
             } catch  where error.mayBeNodeFailure {}
             guard clock.now < deadline else { return nil }
             try await clock.sleep(for: period)

@@ -96,8 +96,8 @@ struct DeployFollowerTests {
                 outcome = error.message
             }
             #expect(outcome == ending.outcome)
-            // Two queries find the update running. An unknown outcome is then queried each second, for 30 seconds.
-            let queries = ending.outcome == "lost" ? 33 : 3
+            // Two queries find the update running. An outcome that may change is then queried each second, for 30 seconds.
+            let queries = ["lost", "waiting_for_node"].contains(ending.outcome) ? 33 : 3
             #expect(daemon.calls(of: "CreateStream") == 1 && daemon.calls(of: "Get") == queries, "\(daemon.requests)")
         }
     }

@@ -96,19 +96,20 @@ extension SSHHost {
         return status == 0
     }
 
-    /// The options that reuse the user's connection, or else one that commands share for a short time. sctl never opens the
-    /// user's own, whose later sessions would then lack their forwards.
-    var sharingOptions: [String] {
+    /// The options that reuse an open connection, best first: the user's, and one that commands share for a short time. sctl
+    /// never opens the user's own, whose later sessions would then lack their forwards.
+    var sharingOptions: [[String]] {
+        let users = hasUsersConnection ? [["-o", "ControlMaster=no"]] : []
         let directory = "/tmp/sctl-\(geteuid())"
         mkdir(directory, 0o700)
         var status = stat()
-        guard !hasUsersConnection, lstat(directory, &status) == 0, status.st_mode == S_IFDIR | 0o700,
+        guard lstat(directory, &status) == 0, status.st_mode == S_IFDIR | 0o700,
             status.st_uid == geteuid()
-        else { return ["-o", "ControlMaster=no"] }
+        else { return users }
         // One address can be another host under another alias, or for an sctl with other contexts, as in a container.
         let owner = Digest.sha256(Array((clientConfigurationDirectories + [destination]).joined().utf8)).hexadecimal
             .prefix(8)
         let settings = ["Master=auto", "Path=\(directory)/\(owner)%C", "Persist=\(Self.persistence)"]
-        return settings.flatMap { ["-o", "Control\($0)"] }
+        return users + [settings.flatMap { ["-o", "Control\($0)"] }]
     }
 }

@@ -62,14 +62,19 @@ final class SSHRelay: Sendable {
     func close() { session.withLock { $0.take() }?.end() }
 
     private func start(mayPrompt: Bool) async throws {
-        let started: Session
-        do {
-            started = try await login(sharing: host.sharingOptions, mayPrompt: mayPrompt)
-        } catch let error as StellarError where error.code == .permissionDenied {
-            // A shared connection keeps the groups that the user had when it was opened.
-            started = try await login(sharing: ["-o", "ControlPath=none"], mayPrompt: mayPrompt)
-        }
+        let started = try await login(mayPrompt: mayPrompt)
         session.withLock { exchange(&$0, with: started) }?.end()
+    }
+
+    private func login(mayPrompt: Bool) async throws -> Session {
+        for options in host.sharingOptions {
+            do {
+                return try await login(sharing: options, mayPrompt: mayPrompt)
+            } catch let error as StellarError where error.code == .permissionDenied {
+                // A shared connection keeps the groups that the user had when it was opened.
+            }
+        }
+        return try await login(sharing: ["-o", "ControlPath=none"], mayPrompt: mayPrompt)
     }
 
     private func login(sharing: [String], mayPrompt: Bool) async throws -> Session {

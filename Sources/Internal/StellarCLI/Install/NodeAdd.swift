@@ -27,7 +27,10 @@ struct NodeAdd: Verb {
     )
 
     @OptionGroup var options: InstallOptions
-    @Flag(name: .shortAndLong, help: "Do not ask before a private port becomes public on the server.") var yes = false
+    @Flag(
+        name: .shortAndLong,
+        help: "Do not ask before a private port becomes public, or a node rejoins after a rotation."
+    ) var yes = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
@@ -140,6 +143,7 @@ private struct Enrollment {
 
     mutating func run() async throws {
         if installer.isNew { try adoptClusterPorts() }
+        if hasMissedRotation { try confirmReadmission() }
         try installer.install()
         let name = installer.name
         var peer = hosts.live.first { $0.id != name }?.id
@@ -182,9 +186,28 @@ private struct Enrollment {
         }
     }
 
+    /// The node has accepted the old keys all along. If a thief used them there, it would bring the thief's changes with it.
+    private func confirmReadmission() throws {
+        let (name, commands) = (installer.name, try installer.host.run("recent_commands").split(separator: "\n"))
+        console.note("\(name) missed a rotation of the cluster's CA, so the old keys still work there.".singleLine)
+        console.note(
+            commands.isEmpty ? "It has no record of any command." : "The last commands that it received (UTC):"
+        )
+        for line in commands { console.note("  " + String(line).singleLine) }
+        let question = "It would get the new keys, and its changes would apply to the whole cluster. Do you trust it?"
+        if command.yes || console.isInteractive && console.confirm(question) { return }
+        throw Failure(
+            "\(name) was not added again, and nothing was changed",
+            status: .conflict,
+            notes: [
+                "If only your team has used it, add --yes. It then gets the new keys, and its changes apply to the whole cluster.",
+                "Otherwise save its data, reinstall the machine, and run: \(Remedy("node", "remove", "--gone", name))",
+            ]
+        )
+    }
+
     /// Makes a node with an old CA ask to join at its next start. Its containers keep running, and it keeps its data.
     private mutating func prepareReadmission() async throws -> Peer {
-        console.note("\(installer.name) missed a rotation of the cluster's CA, and gets a new identity".singleLine)
         guard let peer = overlay == "wireguard" ? try findTunnelPeer() : try findDirectPeer() else {
             throw Failure(
                 "\(installer.name) cannot reach any node that is up",

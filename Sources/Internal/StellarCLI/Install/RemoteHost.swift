@@ -10,6 +10,9 @@ final class RemoteHost {
     /// The exit status of the script's command `upload` if its input stalls or ends early.
     private static let uploadIncomplete = 3
 
+    /// Ends whatever the user's shell prints when it starts.
+    private static let outputMarker = "stellar-output"
+
     let target: SSHHost
     /// A local directory for the socket of the shared connection.
     private let controlDirectory: String
@@ -181,7 +184,6 @@ final class RemoteHost {
         }
     }
 
-    /// Returns a command's last line of output, because shell startup files may print something before it.
     private func lastLine(of command: String) throws -> String {
         String(try ssh(command).output.split(whereSeparator: \.isNewline).last ?? "")
     }
@@ -200,12 +202,15 @@ final class RemoteHost {
     private func ssh(_ command: String, input: [UInt8] = []) throws -> (status: Int, output: String) {
         let result: (status: Int, output: String)
         do {
-            result = try Program("ssh").output(of: arguments + [command], input: input)
+            result = try Program("ssh").output(of: arguments + ["echo \(Self.outputMarker); \(command)"], input: input)
         } catch var failure as Failure where failure.status == .interrupted {
             failure.notes = ["The current step may still finish on \(name). It is safe to run this command again."]
             throw failure
         }
-        guard result.status == SSHHost.connectionFailedStatus else { return result }
+        guard result.status == SSHHost.connectionFailedStatus else {
+            let start = result.output.firstRange(of: "\(Self.outputMarker)\n")?.upperBound ?? result.output.startIndex
+            return (result.status, String(result.output[start...]))
+        }
         let message =
             directory == nil
             ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name)\" works"

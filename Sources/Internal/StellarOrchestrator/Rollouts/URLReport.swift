@@ -50,7 +50,7 @@ package struct URLReport: Sendable, Hashable {
             "\(url) responded with status \(status) (see: \(Remedy("logs", service)))"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
-                + "Check that it listens on 0.0.0.0 and on the endpoint's port (see: \(Remedy("logs", service)))"
+                + "Check that it listens on 0.0.0.0 and on the endpoint's port, with a trusted certificate if it uses HTTPS (see: \(Remedy("logs", service)))"
         case .timedOut:
             "\(url) did not respond within \(GoDuration.format(Self.responseTimeout)) (see: \(Remedy("logs", service)))"
         case .status, .failed, nil: nil

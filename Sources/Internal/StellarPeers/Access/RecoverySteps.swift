@@ -34,13 +34,14 @@ struct RecoverySteps {
             step(changedApps) {
                 "Check the apps that changed in the last 30 days: \($0). See: \(Remedy("history", "APP"))"
             },
-            "Look for commands, DNS records and alert receivers that are not yours: \(Remedy("events"))",
+            "Look for commands, DNS records and alert receivers that are not yours: \(Remedy("events", "--all-apps"))",
             step(nodes.offline) {
                 "These nodes were offline, and stay cut off with their apps and data: \($0). The old keys still open them, so "
                     + "check each one, and then run: \(Remedy("node", "add", "USER@HOST"))"
             },
             step(logins) {
-                "Replace the logins that you recognize, also in CI, and delete the old files: \($0). For each: \(grant)"
+                "These logins have ended, and may include the thief's: \($0). Replace only your own, also in CI, and delete "
+                    + "the old files. For each: \(grant)"
             },
             "Other admins who use SSH must run: \(Remedy("context", "add", "NAME", "ssh://USER@HOST"))",
             store.backupSettings.map { _ in
