@@ -57,6 +57,7 @@ confines_containers() {
 # Only root's capabilities let the sandbox read this directory and give it back its owner.
 restores_another_users_files() {
     sctl exec shop.db -- sh -c 'mkdir -m 700 /data/own && echo saved > /data/own/row && chown -R 999 /data/own'
+    sctl exec shop.db -- redis-cli save
     sctl volumes export shop.data > "$work/data.tar"
     sctl exec shop.db -- rm -r /data/own
     sctl stop shop.db

@@ -50,8 +50,9 @@ extension ContainerRuntime {
             let unmarked = try await imageRecords().filter { names.contains($0.name) && !$0.isResolved }
             for image in unmarked.sorted(by: { $0.arrival < $1.arrival }) {
                 var update = ContainerdImagesUpdateImageRequest()
-                update.image.name = image.name
-                update.image.labels = [ContentLabels.resolved: "true"]
+                // containerd 1.7 and 2 crash on an update without a target, whatever the mask says.
+                update.image = image
+                update.image.labels[ContentLabels.resolved] = "true"
                 update.updateMask.paths = ["labels.\(ContentLabels.resolved)"]
                 let _: ContainerdImagesUpdateImageResponse = try await call(
                     ImagesMethod.update,
