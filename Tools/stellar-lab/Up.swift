@@ -112,7 +112,8 @@ struct Up: AsyncParsableCommand {
         let words = node.command.map { "'\($0.replacing("'", with: "'\\''"))'" }
         let script = """
             #!/bin/sh
-            # Starts the daemon of \(node.name) in the background.
+            # Starts the daemon of \(node.name) in the background. A killed daemon keeps its lock until it has exited.
+            flock --wait 60 '\(node.dataDirectory)/lock' true
             DOCKER_CONFIG='\(node.directory)/docker' setsid \(words.joined(separator: " ")) \\
                 < /dev/null >> '\(node.log)' 2>&1 &
             echo $! > '\(node.directory)/pid'
