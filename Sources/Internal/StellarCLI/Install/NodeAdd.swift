@@ -194,6 +194,7 @@ private struct Enrollment {
             commands.isEmpty ? "It has no record of any command." : "The last commands that it received (UTC):"
         )
         for line in commands { console.note("  " + String(line).singleLine) }
+        console.note("If a thief could reach its ports 9000 or 7946, reinstall it: this list may be incomplete.")
         let question = "It would get the new keys, and its changes would apply to the whole cluster. Do you trust it?"
         if command.yes || console.isInteractive && console.confirm(question) { return }
         throw Failure(

@@ -73,6 +73,8 @@ package struct AuthorityRotation: Sendable {
         let accepting = try await perform(.accept)
         await cluster.store.sync(with: accepting.filter { $0 != cluster.own.id })
         let logins = try await credentials.endAllLogins()
+        // One of them may have opened it again.
+        try await credentials.records.closeWindow()
         _ = try await perform(.use)
         let current = try await perform(.finish)
         return RecoverySteps(
