@@ -7,7 +7,7 @@
 public struct Remedy: Sendable, Hashable, CustomStringConvertible {
     /// The arguments of `sctl`, without the options that select the cluster and the project.
     ///
-    /// A word in capitals, such as `NODE`, is a placeholder. Where a message only refers to a command, its operands are missing.
+    /// A word in capitals, such as `NODE`, is a placeholder. The operands are left out if the message only names the command.
     public let arguments: [String]
 
     /// The longest remedy that is read from a message, in bytes. The longest real ones contain a URL or a path.

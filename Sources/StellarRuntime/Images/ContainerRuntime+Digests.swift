@@ -44,7 +44,7 @@ extension ContainerRuntime {
 
     /// Records that a registry gave these digests for their tags.
     ///
-    /// - Parameter names: Each as `TAG@DIGEST`. Those that the node lacks are ignored.
+    /// - Parameter names: Image names in the form `TAG@DIGEST`. Images that are not on this node are ignored.
     package func markResolved(_ names: Set<String>) async throws {
         try await imageErrors {
             let unmarked = try await imageRecords().filter { names.contains($0.name) && !$0.isResolved }

@@ -2,7 +2,7 @@ import StellarCore
 import StellarState
 import StellarSystem
 
-/// What earlier processes, or an earlier daemon, have found out about a replica's health check.
+/// The state of a replica's health check that survives restarts of the replica and of the daemon.
 struct PastCheck: Sendable, Hashable {
     var standing = CheckStanding.enforced
     /// Whether the replica was reported as unhealthy without ever having passed the check.

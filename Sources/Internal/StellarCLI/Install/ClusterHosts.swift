@@ -61,7 +61,7 @@ final class ClusterHosts {
         let earlier = try await command.withClient(endpoint ?? context.endpoint()) {
             try await $0.access.authority(.init())
         }
-        return earlier.replaced.contains { host.belongs(to: Digest.sha256(Array($0.certificate.utf8)).hexadecimal) }
+        return earlier.replaced.contains { host.belongs(to: HostDescription.checksum(ofAuthority: $0.certificate)) }
     }
 
     /// Whether a node was admitted and not removed, even if no node that is up has ever seen it.
@@ -174,6 +174,6 @@ extension APIClient {
         guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else {
             throw Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)
         }
-        return Digest.sha256(Array(certificate.utf8)).hexadecimal
+        return HostDescription.checksum(ofAuthority: certificate)
     }
 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlatform
 
 /// A server's operating system, addresses and services, parsed from the output of `node.sh facts`.
 struct HostDescription {
@@ -48,6 +49,11 @@ struct HostDescription {
     var isUpgrading: Bool { runs("stellar-upgrade") }
 
     private func runs(_ service: String) -> Bool { values["service"]?.contains(service) ?? false }
+
+    /// The checksum that `node.sh` reports for a CA certificate in PEM format.
+    static func checksum(ofAuthority certificate: String) -> String {
+        Digest.sha256(Array(certificate.utf8)).hexadecimal
+    }
 
     /// Whether the host trusts the CA with this checksum.
     func belongs(to cluster: String) -> Bool { values["cluster"]?.contains(cluster) ?? false }

@@ -16,7 +16,7 @@ package struct Rollout: Sendable, Hashable, Codable {
         /// A deploy or a requested rollback, which can still return to the first of ``Rollout/former``.
         case updating(Update)
         case rollingBack(DeployFailure)
-        /// The services that had begun their update finish it. Those in `failed` do not change their version again.
+        /// Services that are partly updated finish their update, except those in `failed`, which stay as they are.
         case stopping(DeployFailure, failed: Set<String>)
 
         package var failure: DeployFailure? {

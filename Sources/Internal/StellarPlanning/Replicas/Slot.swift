@@ -94,7 +94,7 @@ package struct SlotStatus: Sendable, Hashable {
     }
 }
 
-/// What a health check that does not pass means for a replica's traffic. Every check is enforced once it has passed.
+/// Whether a failing health check keeps traffic from a replica. It always does after the check has passed once.
 package enum CheckStanding: Sendable, Hashable {
     /// The replica is not ready.
     case enforced

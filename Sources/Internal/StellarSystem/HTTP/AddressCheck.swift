@@ -1,7 +1,7 @@
 import CStellarCurl
 import StellarCore
 
-/// Who can reach an IP address, from the narrowest scope to the widest. Servers in a narrow scope often trust any caller.
+/// The scope of an IP address, ordered from narrowest to widest. Local and private servers often need no authentication.
 package enum AddressScope: Sendable, Comparable {
     /// Loopback and link-local addresses, which include the metadata services of clouds.
     case host
