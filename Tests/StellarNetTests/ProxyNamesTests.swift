@@ -1,4 +1,5 @@
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Testing
 
@@ -132,6 +133,28 @@ import Testing
         "", ".", "..", "../x", "/etc/passwd", "a/b", ".hidden", "A", "x\0", String(repeating: "a", count: 254),
     ])
     func rejectsUnsafeTableFileNames(host: String) { #expect(!ProxyTable.isFileName(host)) }
+
+    /// The proxy caches its list of replicas, and the daemon writes two files one after the other.
+    @Test func aReplicaThatIsJoiningOrHasLeftHasItsVersion() async throws {
+        try await TemporaryDirectory.with { directory in
+            let table = ProxyTable(directory: "\(directory)/hosts")
+            for path in [table.directory, table.versionsDirectory] { try Disk.makeDirectory(path) }
+            let targets = (1...4).map { ProxyTarget(address: IPv4Address(172, 16, 0, $0), port: 80) }
+            let (old, leaving, new, last) = (targets[0], targets[1], targets[2], targets[3])
+            func others(than target: ProxyTarget) -> [ProxyTarget] {
+                table.otherVersions(of: "a", than: target.address)
+            }
+            try table.setVersions([[old, leaving], [new]], of: "a")
+            #expect(others(than: old) == [new])
+            try table.setVersions([[old], [new]], of: "a")
+            try table.setVersions([[old], [new, last]], of: "a")
+            try table.set("a", [old, new, last])
+            #expect(others(than: leaving) == [new, last] && others(than: new) == [old])
+            // A new replica gets the address of the one that left.
+            try table.setVersions([[old], [leaving, new]], of: "a")
+            #expect(others(than: leaving) == [old] && others(than: last) == [old])
+        }
+    }
 
     @Test func theTableIsReadFromFiles() async throws {
         try await TemporaryDirectory.with { folder in

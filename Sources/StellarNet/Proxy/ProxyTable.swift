@@ -44,6 +44,7 @@ package struct ProxyTable: Sendable {
     }
 
     /// The directory with a file for each host name or route that two versions serve. It has a line of replicas for each version.
+    /// A replica that has left stays in its line with the prefix `-`, because the proxy caches its list of replicas.
     package var versionsDirectory: String {
         directory.lastIndex(of: "/").map { "\(directory[..<$0])/versions" } ?? "versions"
     }
@@ -60,18 +61,32 @@ package struct ProxyTable: Sendable {
             unlink(path)
             return
         }
-        let lines = versions.map { $0.map(\.description).joined(separator: " ") + "\n" }.joined()
-        try FileReplacement.replace(path, with: Array(lines.utf8), mode: 0o644, isDurable: false)
+        let before = self.versions(of: host)
+        let lines = versions.map { replicas in
+            let known = before.filter { $0.listed.contains(where: replicas.contains) }.flatMap { $0.listed + $0.left }
+            let left = known.filter { !versions.joined().contains($0) }
+            return (replicas.map(\.description) + left.map { "-\($0)" }).joined(separator: " ") + "\n"
+        }
+        try FileReplacement.replace(path, with: Array(lines.joined().utf8), mode: 0o644, isDurable: false)
+    }
+
+    private func versions(of host: String) -> [(listed: [ProxyTarget], left: [ProxyTarget])] {
+        guard Self.isFileName(host), let text = ProcFile.read("\(versionsDirectory)/\(host)") else { return [] }
+        return text.split(separator: "\n").map { $0.split(separator: " ") }.map { words in
+            let left = words.filter { $0.hasPrefix("-") }.compactMap { ProxyTarget(String($0.dropFirst())) }
+            return (words.filter { !$0.hasPrefix("-") }.compactMap { ProxyTarget(String($0)) }, left)
+        }
     }
 
     /// The replicas of a host name that run another version than the one at `address`.
     func otherVersions(of host: String, than address: IPv4Address) -> [ProxyTarget] {
-        guard Self.isFileName(host), let text = ProcFile.read("\(versionsDirectory)/\(host)") else { return [] }
-        let versions = text.split(separator: "\n").map {
-            $0.split(separator: " ").compactMap { ProxyTarget(String($0)) }
-        }
-        let others = versions.filter { !$0.contains { $0.address == address } }.flatMap(\.self)
-        return hasJustChanged(host) ? others : others.filter((backends(host) ?? []).contains)
+        let others = versions(of: host).filter { !($0.listed + $0.left).contains { $0.address == address } }.flatMap(
+            \.listed
+        )
+        // A replica is listed here just before it joins the route, and until just after it has left.
+        let isRecent =
+            hasJustChanged(host) || Self.age(ofFile: "\(versionsDirectory)/\(host)") ?? .zero < Self.assetGrace
+        return isRecent ? others : others.filter((backends(host) ?? []).contains)
     }
 
     /// Whether the replicas of a host name have changed within ``assetGrace``.
@@ -81,9 +96,11 @@ package struct ProxyTable: Sendable {
     func isSecure(_ host: String) -> Bool { Self.isFileName(host) && access("\(secureDirectory)/\(host)", F_OK) == 0 }
 
     /// Returns the time since a host name's replicas last changed, or nil if it is unknown.
-    func age(of host: String) -> Duration? {
+    func age(of host: String) -> Duration? { Self.isFileName(host) ? Self.age(ofFile: "\(directory)/\(host)") : nil }
+
+    private static func age(ofFile path: String) -> Duration? {
         var (status, now) = (stat(), timespec())
-        guard Self.isFileName(host), stat("\(directory)/\(host)", &status) == 0 else { return nil }
+        guard stat(path, &status) == 0 else { return nil }
         clock_gettime(CLOCK_REALTIME, &now)
         return .seconds(now.tv_sec - status.st_mtim.tv_sec) + .nanoseconds(now.tv_nsec - status.st_mtim.tv_nsec)
     }

@@ -59,14 +59,19 @@ struct ProxyFiles {
         }
     }
 
-    /// Writes the files of the routes that several versions serve. Call it after their replicas have been written.
-    ///
-    /// - Parameter keepsRecent: Whether a version that has just left a route keeps its file for `ProxyTable.assetGrace`.
-    mutating func write(versions new: [String: [[ProxyTarget]]], keepsRecent: Bool = true) throws {
+    /// Writes the files of the routes that several versions serve. Call it before their replicas are written, or a new
+    /// version's first page could find no script.
+    mutating func write(versions new: [String: [[ProxyTarget]]]) throws {
         for (name, replicas) in new where backends[name] != nil {
             if versions[name]?.replicas != replicas { try table.setVersions(replicas, of: name) }
             versions[name] = (replicas, nil)
         }
+    }
+
+    /// Removes the files of versions that are not in `new`. Call it after the replicas have been written.
+    ///
+    /// - Parameter keepsRecent: Whether a version that has just left a route keeps its file for `ProxyTable.assetGrace`.
+    mutating func removeVersions(notIn new: [String: [[ProxyTarget]]], keepsRecent: Bool = true) throws {
         for (name, file) in versions where new[name] == nil {
             versions[name]?.remaining = backends[name]
             if keepsRecent, file.remaining ?? backends[name] == backends[name], table.hasJustChanged(name) { continue }

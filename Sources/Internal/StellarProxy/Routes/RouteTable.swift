@@ -31,7 +31,15 @@ struct RouteTable {
         let services = directory.takeChanges(for: .routes)
         routes.drained = directory.drained
         let changed = routes.update(services) { directory.serving($0) }
-        return (try? files.replace(changed)) != nil && (try? files.write(versions: routes.versionFiles)) != nil
+        let versions = routes.versionFiles
+        do {
+            try files.write(versions: versions)
+            try files.replace(changed)
+            try files.removeVersions(notIn: versions)
+            return true
+        } catch {
+            return false
+        }
     }
 
     /// Writes the files that list the replicas. Files that Caddy's current configuration needs stay until it has loaded the next one.
@@ -48,9 +56,13 @@ struct RouteTable {
                 let hosts = (loaded.hosts + checked.apps.hosts).filter { unprotected.contains($0.name) }
                 for route in hosts.flatMap(\.routes) { replicas[ProxyTable.file(ofRoute: route.place.key)] = [] }
             }
+            let versions = new.versionFiles
+            try files.write(versions: versions)
             try files.write(replicas, secure: new.secure, keepsOthers: !isLoaded)
+            // This adds the routes that had no file yet, as after a restart.
+            try files.write(versions: versions)
             // An old version must get no request once its password is gone from the route.
-            try files.write(versions: new.versionFiles, keepsRecent: new.hasSameSettings(as: routes))
+            try files.removeVersions(notIn: versions, keepsRecent: new.hasSameSettings(as: routes))
             routes = new
             unwritten = nil
             return true
