@@ -100,12 +100,13 @@ extension NetworkPolicy {
                 // Docker puts its masquerading before our iptables rules, and the other node would refuse that source.
                 "ct status dnat \(privateClient) ip daddr & \(mask) == @\(name) snat ip to \(gateway)",
                 "\(forwarded) snat ip to \(ClientAddress.carrying(from: subnet))",
-                "\(syn) ip daddr \(subnet) \(carrying("ip saddr")) tcp ackseq != 0 snat ip to tcp ackseq",
+                "\(syn) ip daddr \(subnet) \(carrying("ip saddr")) tcp ackseq != 0 jump read-client",
             ]
         }
         // The raw expression is the source address. In a rule that is known to be IPv4, `nft list ruleset` would print it in
         // a form that nft cannot load again.
         table.chains["write-client"] = .init(rules: ["tcp ackseq set @nh,96,32"])
+        table.chains["read-client"] = .init(rules: Self.sourceFromAcknowledgment + ["snat ip to ip saddr"])
         // The kernel translates sources at priority 100, which is also the priority of iptables.
         table.chains["forwarded-clients"] = .init(hook: "postrouting priority 90", rules: writes)
         table.chains["client-sources"] = .init(type: "nat", hook: "postrouting priority 90", rules: translations)
@@ -116,6 +117,15 @@ extension NetworkPolicy {
         table.chains["client-replies"] = .init(hook: "forward priority 5", rules: replyChecks)
         return table
     }
+
+    /// Copies the acknowledgment number to the source address, because nftables 1.1 translates only to a value of type address.
+    ///
+    /// Only a raw write converts the type, and it does not update the checksums. So the first raw write replaces the destination's
+    /// value with the client's, and the second does the reverse in another field, which leaves the sums unchanged.
+    private static let sourceFromAcknowledgment = [
+        "ip saddr set ip daddr", "@nh,96,32 set @th,64,32",
+        "tcp ackseq set @nh,128,32", "ip daddr set ip saddr", "@nh,128,32 set @th,64,32",
+    ]
 
     private static let synAck = "tcp flags & (syn | ack) == (syn | ack)"
 
