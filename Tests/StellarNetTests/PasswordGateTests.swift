@@ -9,6 +9,7 @@ struct PasswordGateTests {
     private func attempt(_ password: String, from client: String = "a") -> PasswordQueue.Attempt {
         PasswordQueue.Attempt(
             client: client,
+            customer: client,
             password: Array(password.utf8),
             hash: Array(Self.hash.utf8),
             site: Array(Self.hash.utf8)
@@ -41,7 +42,9 @@ struct PasswordGateTests {
         #expect(parse("me:secret", "me:other") == nil)
         #expect(parse("me:secret\0more") == nil)
         #expect(parse("me:x", client: "2001:db8::1") == parse("me:x", client: "2001:db8::2"))
-        #expect(parse("me:x", client: "2001:db8::1") != parse("me:x", client: "2001:db8:1::1"))
+        let (own, neighbor) = (parse("me:x", client: "2001:db8::1"), parse("me:x", client: "2001:db8:0:1::1"))
+        #expect(own != neighbor && own?.customer == neighbor?.customer)
+        #expect(own?.customer != parse("me:x", client: "2001:db8:1::1")?.customer)
     }
 
     @Test func oneClientCannotFillTheQueue() {

@@ -46,8 +46,10 @@ package enum PasswordGate {
             let given = pair(authorization.dropFirst(6)), given.secret.count <= maximumPasswordBytes
         else { return nil }
         let account = accounts.first { $0.name == given.name }
+        let address = String(decoding: client, as: UTF8.self)
         return PasswordQueue.Attempt(
-            client: network(of: String(decoding: client, as: UTF8.self)),
+            client: network(of: address, prefixBytes: 8),
+            customer: network(of: address, prefixBytes: 6),
             password: given.secret,
             hash: (account ?? first).secret,
             site: first.secret,
@@ -55,11 +57,11 @@ package enum PasswordGate {
         )
     }
 
-    /// One IPv6 customer can have a whole /48.
-    private static func network(of address: String) -> String {
+    /// Shortens an IPv6 address to its prefix. An IPv4 address stays as it is.
+    private static func network(of address: String, prefixBytes: Int) -> String {
         var bytes = [UInt8](repeating: 0, count: 16)
         guard !address.contains("."), inet_pton(AF_INET6, address, &bytes) == 1 else { return address }
-        return "\(bytes.prefix(6))"
+        return "\(bytes.prefix(prefixBytes))"
     }
 
     /// Takes over from any previous server, and serves until the process exits.

@@ -7,8 +7,10 @@ struct PasswordQueue {
 
     /// A password, from one client, for one account.
     struct Attempt: Sendable, Hashable {
-        /// An IPv4 address or an IPv6 /48.
+        /// An IPv4 address or an IPv6 /64.
         var client: String
+        /// An IPv4 address or an IPv6 /48. It may belong to one attacker, or to many households.
+        var customer: String
         var password: [UInt8]
         /// The account's bcrypt hash.
         var hash: [UInt8]
@@ -47,7 +49,7 @@ struct PasswordQueue {
         if requests[attempt] == nil {
             guard requests.count < Self.maximumChecks,
                 requests.keys.count(where: { $0.site == attempt.site }) < Self.maximumChecksPerSite,
-                requests.keys.count(where: { $0.client == attempt.client }) < Self.maximumChecksPerClient
+                requests.keys.count(where: { $0.customer == attempt.customer }) < Self.maximumChecksPerClient
             else { return [.respond(id, .busy)] }
             waiting.append(attempt)
         }
