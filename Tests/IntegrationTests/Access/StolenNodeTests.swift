@@ -56,7 +56,20 @@ struct StolenNodeTests {
             offline.kill()
             try await home.sees([(offline, "dead")])
 
-            let removal = try await home.run("node", "remove", "--gone", "--force", "--rotate", stolen.name)
+            // The thief may have listed a node of their own, which takes no part in the rotation, like the offline one.
+            let impostor = try home.sctlCommand(certificateIn: offline.dataDirectory)
+            try await expectStatus(laptop.inside(impostor + ["ls"]), 0)
+            func certificate() throws -> Data {
+                try Data(contentsOf: URL(filePath: "\(home.dataDirectory)/pki/node.pem"))
+            }
+            let oldCertificate = try certificate()
+            async let removing = home.run("node", "remove", "--gone", "--force", "--rotate", stolen.name)
+            try await eventually("the new CA signs") { try certificate() != oldCertificate }
+            try await expectStatus(
+                laptop.inside(home.sctlCommand(certificateIn: offline.dataDirectory) + ["ls"]),
+                Self.refused
+            )
+            let removal = try await removing
             try #require(removal.status == 0, "\(removal)")
             let order = [
                 "Check the apps", "shop (", "were offline", offline.name, "ci, thief", "secrets of these apps",

@@ -17,9 +17,7 @@ extension APIClient {
         }
 
         /// Asks to join the cluster as a node, and waits until the host is admitted.
-        public func join<Result: Sendable>(
-            _ body: (RPCTypedCall<AccessJoinRequest, AccessJoinResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func join<Result: Sendable>(_ body: (RPCTypedCall<AccessJoinRequest, AccessJoinResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Access.join, body)
         }
 
@@ -85,9 +83,7 @@ extension APIClient {
 
         /// Rotates the cluster's CA. Nodes get new certificates; all other certificates and tokens become invalid.
         /// A caller with a node's certificate is refused, because the rotation would close its connection.
-        public func changeAuthority(
-            _ request: AccessChangeAuthorityRequest
-        ) async throws -> AccessChangeAuthorityResponse {
+        public func changeAuthority(_ request: AccessChangeAuthorityRequest) async throws -> AccessChangeAuthorityResponse {
             try await client.call(StellarMethods.Access.changeAuthority, request)
         }
     }
@@ -110,50 +106,32 @@ extension APIClient {
         }
 
         /// Creates or updates an app.
-        public func createStream(
-            _ request: ApplicationCreateRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func createStream(_ request: ApplicationCreateRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.createStream, request, body)
         }
 
         /// Deletes an app, a service or a replica.
-        public func deleteStream(
-            _ request: ApplicationDeleteRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func deleteStream(_ request: ApplicationDeleteRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.deleteStream, request, body)
         }
 
         /// Restarts an app, a service or a replica.
-        public func restartStream(
-            _ request: ApplicationRestartRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func restartStream(_ request: ApplicationRestartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.restartStream, request, body)
         }
 
         /// Sets the number of replicas of one service.
-        public func scaleStream(
-            _ request: ApplicationScaleRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func scaleStream(_ request: ApplicationScaleRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.scaleStream, request, body)
         }
 
         /// Scales services to 0, and remembers their number of replicas.
-        public func stopStream(
-            _ request: ApplicationStopRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func stopStream(_ request: ApplicationStopRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.stopStream, request, body)
         }
 
         /// Starts stopped services with their previous number of replicas.
-        public func startStream(
-            _ request: ApplicationStartRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func startStream(_ request: ApplicationStartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.startStream, request, body)
         }
 
@@ -163,10 +141,7 @@ extension APIClient {
         }
 
         /// Rolls an app back to a version in its history, or cancels the deploy that is in progress.
-        public func rollbackStream(
-            _ request: ApplicationRollbackRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func rollbackStream(_ request: ApplicationRollbackRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.rollbackStream, request, body)
         }
 
@@ -209,10 +184,7 @@ extension APIClient {
         }
 
         /// Reads all stored data back, and checks it.
-        public func verify(
-            _ request: Google_Protobuf_Empty = .init(),
-            _ body: (BackupEvent) async throws -> Void
-        ) async throws {
+        public func verify(_ request: Google_Protobuf_Empty = .init(), _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.verify, request, body)
         }
 
@@ -222,18 +194,12 @@ extension APIClient {
         }
 
         /// Makes the checks of a restore, and sends its plan. Nothing changes.
-        public func planRestore(
-            _ request: BackupRestoreRequest,
-            _ body: (BackupEvent) async throws -> Void
-        ) async throws {
+        public func planRestore(_ request: BackupRestoreRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.planRestore, request, body)
         }
 
         /// Restores a whole cluster on a single node that has no apps. Calling it again continues an unfinished restore.
-        public func restoreCluster(
-            _ request: BackupRestoreClusterRequest,
-            _ body: (BackupEvent) async throws -> Void
-        ) async throws {
+        public func restoreCluster(_ request: BackupRestoreClusterRequest, _ body: (BackupEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Backups.restoreCluster, request, body)
         }
 
@@ -276,8 +242,7 @@ extension APIClient {
         }
 
         /// Returns the estimated round-trip times between all nodes.
-        public func roundTrips(_ request: ClusterRoundTripsRequest = .init()) async throws -> ClusterRoundTripsResponse
-        {
+        public func roundTrips(_ request: ClusterRoundTripsRequest = .init()) async throws -> ClusterRoundTripsResponse {
             try await client.call(StellarMethods.Cluster.roundTrips, request)
         }
 
@@ -292,15 +257,12 @@ extension APIClient {
         }
 
         /// Lists the quarantined writes on all nodes.
-        public func quarantine(_ request: ClusterQuarantineRequest = .init()) async throws -> ClusterQuarantineResponse
-        {
+        public func quarantine(_ request: ClusterQuarantineRequest = .init()) async throws -> ClusterQuarantineResponse {
             try await client.call(StellarMethods.Cluster.quarantine, request)
         }
 
         /// Accepts or drops quarantined writes.
-        public func changeQuarantine(
-            _ request: ClusterChangeQuarantineRequest
-        ) async throws -> ClusterChangeQuarantineResponse {
+        public func changeQuarantine(_ request: ClusterChangeQuarantineRequest) async throws -> ClusterChangeQuarantineResponse {
             try await client.call(StellarMethods.Cluster.changeQuarantine, request)
         }
 
@@ -333,9 +295,7 @@ extension APIClient {
         }
 
         /// Connects to the called node's HTTP gateway. Only the data of the messages is used.
-        public func tunnel<Result: Sendable>(
-            _ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func tunnel<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Dashboard.tunnel, body)
         }
 
@@ -366,9 +326,7 @@ extension APIClient {
         let client: APIClient
 
         /// Stores an image in the cluster. The client sends a start, and then the blobs that the daemon asks for.
-        public func push<Result: Sendable>(
-            _ body: (RPCTypedCall<ImagesPushRequest, ImagesPushResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func push<Result: Sendable>(_ body: (RPCTypedCall<ImagesPushRequest, ImagesPushResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Images.push, body)
         }
 
@@ -584,8 +542,7 @@ extension APIClient {
         }
 
         /// Pulls images. Changes nothing else.
-        package func prepare(_ request: PeerAppPrepareRequest, _ body: (PeerAppEvent) async throws -> Void) async throws
-        {
+        package func prepare(_ request: PeerAppPrepareRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.prepare, request, body)
         }
 
@@ -595,8 +552,7 @@ extension APIClient {
         }
 
         /// Restarts replicas on the called node.
-        package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws
-        {
+        package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
         }
 
@@ -614,8 +570,7 @@ extension APIClient {
         let client: APIClient
 
         /// Backs up or restores data on the called node. This can take hours. The last message has the result.
-        package func perform(_ request: PeerBackupTask, _ body: (PeerBackupTaskEvent) async throws -> Void) async throws
-        {
+        package func perform(_ request: PeerBackupTask, _ body: (PeerBackupTaskEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerBackups.perform, request, body)
         }
     }
@@ -643,9 +598,7 @@ extension APIClient {
         }
 
         /// Sends a blob with rsync. The messages carry its input and output.
-        package func rsync<Result: Sendable>(
-            _ body: (RPCTypedCall<PeerBlobRsyncInput, PeerBlobChunk>) async throws -> Result
-        ) async throws -> Result {
+        package func rsync<Result: Sendable>(_ body: (RPCTypedCall<PeerBlobRsyncInput, PeerBlobChunk>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerImages.rsync, body)
         }
 
@@ -703,8 +656,7 @@ extension APIClient {
         }
 
         /// Returns the replication status of the store.
-        package func storeStatus(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeStoreStatusResponse
-        {
+        package func storeStatus(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeStoreStatusResponse {
             try await client.call(StellarMethods.PeerNode.storeStatus, request)
         }
 
@@ -740,9 +692,7 @@ extension APIClient {
         }
 
         /// Lists the hosts that are waiting to be admitted.
-        package func waitingHosts(
-            _ request: Google_Protobuf_Empty = .init()
-        ) async throws -> PeerNodeWaitingHostsResponse {
+        package func waitingHosts(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeWaitingHostsResponse {
             try await client.call(StellarMethods.PeerNode.waitingHosts, request)
         }
 
@@ -767,8 +717,8 @@ extension APIClient {
         }
 
         /// Runs one step of a CA rotation.
-        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws {
-            try await client.send(StellarMethods.PeerNode.changeAuthority, request)
+        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws -> PeerNodeChangeAuthorityResponse {
+            try await client.call(StellarMethods.PeerNode.changeAuthority, request)
         }
 
         /// Returns the resource usage of the replicas.
@@ -795,9 +745,7 @@ extension APIClient {
         let client: APIClient
 
         /// Syncs two stores: each side sends the writes that the other lacks. The StellarStore module defines the frames.
-        package func exchange<Result: Sendable>(
-            _ body: (RPCTypedCall<PeerExchangeFrame, PeerExchangeFrame>) async throws -> Result
-        ) async throws -> Result {
+        package func exchange<Result: Sendable>(_ body: (RPCTypedCall<PeerExchangeFrame, PeerExchangeFrame>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerStore.exchange, body)
         }
 
@@ -815,8 +763,7 @@ extension APIClient {
         let client: APIClient
 
         /// Changes, copies or moves the called node's volumes. This can take hours. The last message is the outcome.
-        package func perform(_ request: PeerVolumeRequest, _ body: (PeerVolumeEvent) async throws -> Void) async throws
-        {
+        package func perform(_ request: PeerVolumeRequest, _ body: (PeerVolumeEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerVolumes.perform, request, body)
         }
 
@@ -826,9 +773,7 @@ extension APIClient {
         }
 
         /// Runs one step of an incoming transfer. The streams are the standard input and output of rsync.
-        package func receive<Result: Sendable>(
-            _ body: (RPCTypedCall<PeerVolumeReceiveRequest, PeerVolumeReceiveResponse>) async throws -> Result
-        ) async throws -> Result {
+        package func receive<Result: Sendable>(_ body: (RPCTypedCall<PeerVolumeReceiveRequest, PeerVolumeReceiveResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerVolumes.receive, body)
         }
     }
@@ -856,9 +801,7 @@ extension APIClient {
         }
 
         /// Lists the certificates of HTTPS host names.
-        public func certificates(
-            _ request: ProxyCertificatesRequest = .init()
-        ) async throws -> ProxyCertificatesResponse {
+        public func certificates(_ request: ProxyCertificatesRequest = .init()) async throws -> ProxyCertificatesResponse {
             try await client.call(StellarMethods.Proxy.certificates, request)
         }
 
@@ -881,30 +824,22 @@ extension APIClient {
         let client: APIClient
 
         /// Streams the output of replicas.
-        public func logs(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws
-        {
+        public func logs(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.logs, request, body)
         }
 
         /// Streams the events of apps, in the same format as logs. Without names, it covers all apps.
-        public func events(
-            _ request: ReplicaLogsRequest,
-            _ body: (ReplicaLogsResponse) async throws -> Void
-        ) async throws {
+        public func events(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.events, request, body)
         }
 
         /// Runs a command in a replica. The first request must set `start`.
-        public func exec<Result: Sendable>(
-            _ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func exec<Result: Sendable>(_ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.exec, body)
         }
 
         /// Connects to a TCP port of a replica. The first request must set `start`.
-        public func forward<Result: Sendable>(
-            _ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func forward<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.forward, body)
         }
 
@@ -922,10 +857,7 @@ extension APIClient {
         let client: APIClient
 
         /// Sets a secret, and updates the services that use it. The stream ends with their rollout. The app need not exist.
-        public func set(
-            _ request: SecretsSetRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func set(_ request: SecretsSetRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Secrets.set, request, body)
         }
 
@@ -998,31 +930,22 @@ extension APIClient {
         }
 
         /// Reads a volume as a tar archive.
-        public func backup(
-            _ request: VolumeBackupRequest,
-            _ body: (VolumeBackupResponse) async throws -> Void
-        ) async throws {
+        public func backup(_ request: VolumeBackupRequest, _ body: (VolumeBackupResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Volumes.backup, request, body)
         }
 
         /// Replaces the data of an existing volume with a tar archive, which may be compressed with gzip or zstd.
-        public func restore<Result: Sendable>(
-            _ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func restore<Result: Sendable>(_ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.restore, body)
         }
 
         /// Compares a project's files with a volume, and uploads them. The volume changes when the app names the new seed.
-        public func seed<Result: Sendable>(
-            _ body: (RPCTypedCall<VolumeSeedRequest, VolumeSeedResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func seed<Result: Sendable>(_ body: (RPCTypedCall<VolumeSeedRequest, VolumeSeedResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.seed, body)
         }
 
         /// Runs one step of the creation of a volume from the data that the client sends with rsync.
-        public func ingest<Result: Sendable>(
-            _ body: (RPCTypedCall<VolumeIngestRequest, VolumeIngestResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func ingest<Result: Sendable>(_ body: (RPCTypedCall<VolumeIngestRequest, VolumeIngestResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.ingest, body)
         }
     }

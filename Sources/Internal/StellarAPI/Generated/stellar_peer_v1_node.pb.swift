@@ -91,6 +91,9 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
 
   public var key: String = String()
 
+  /// With USE: the keys of the nodes that take part. No other node is served until the rotation has finished.
+  public var nodeKeys: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum Step: SwiftProtobuf.Enum, Swift.CaseIterable {
@@ -140,6 +143,19 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     ]
 
   }
+
+  public init() {}
+}
+
+public nonisolated struct PeerNodeChangeAuthorityResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The SHA-256 hash of the node's public key, in hexadecimal.
+  public var nodeKey: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 }
@@ -694,7 +710,7 @@ nonisolated extension PeerNodeVolumeSizesResponse: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeChangeAuthorityRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0\u{3}node_keys\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -705,6 +721,7 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
       case 1: try { try decoder.decodeSingularEnumField(value: &self.step) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.key) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.nodeKeys) }()
       default: break
       }
     }
@@ -720,6 +737,9 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if !self.key.isEmpty {
       try visitor.visitSingularStringField(value: self.key, fieldNumber: 3)
     }
+    if !self.nodeKeys.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.nodeKeys, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -727,6 +747,7 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if lhs.step != rhs.step {return false}
     if lhs.certificate != rhs.certificate {return false}
     if lhs.key != rhs.key {return false}
+    if lhs.nodeKeys != rhs.nodeKeys {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -734,6 +755,36 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
 
 nonisolated extension PeerNodeChangeAuthorityRequest.Step: SwiftProtobuf._ProtoNameProviding {
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}ACCEPT\0\u{1}USE\0\u{1}FINISH\0")
+}
+
+nonisolated extension PeerNodeChangeAuthorityResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".NodeChangeAuthorityResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}node_key\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.nodeKey) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.nodeKey.isEmpty {
+      try visitor.visitSingularStringField(value: self.nodeKey, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerNodeChangeAuthorityResponse, rhs: PeerNodeChangeAuthorityResponse) -> Bool {
+    if lhs.nodeKey != rhs.nodeKey {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
 }
 
 nonisolated extension PeerNodeCheckAddressRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {

@@ -131,18 +131,29 @@ struct AccessKeeper: ServiceLifecycle.Service {
     /// Closes old connections after a CA rotation. Certificates are verified only in the handshake, so clients must
     /// reconnect with a certificate from the new CA.
     private func closeOld(after rotated: Alarm) async {
-        while !Task.isCancelled {
-            await rotated.wait()
-            // From here on, handshakes with the old CA fail.
-            _ = try? server.reloadCertificates()
-            guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
-            // Otherwise an impostor node could fetch the new gossip key. A client without an identity may be
-            // mid-handshake.
-            server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
-            try? await server.closeConnections(
-                after: { try await context.clock.sleep(for: Self.rotationRest) },
-                where: { $0.certificate != nil }
-            )
+        await withDiscardingTaskGroup { group in
+            while !Task.isCancelled {
+                await rotated.wait()
+                server.closeConnections {
+                    $0.identity?.role == .node && $0.certificate.map(parts.credentials.isLeftOutOfRotation) == true
+                }
+                guard (try? parts.identity.authority.isInRotation) != true else { continue }
+                // From here on, handshakes with the old CA fail.
+                _ = try? server.reloadCertificates()
+                guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
+                // Otherwise an impostor node could fetch the new gossip key. A client without an identity may be
+                // mid-handshake.
+                server.closeConnections {
+                    $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil)
+                }
+                parts.identity.rotationKeys = nil
+                group.addTask {
+                    try? await server.closeConnections(
+                        after: { try await context.clock.sleep(for: Self.rotationRest) },
+                        where: { $0.certificate != nil }
+                    )
+                }
+            }
         }
     }
 

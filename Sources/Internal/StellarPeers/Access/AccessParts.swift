@@ -6,7 +6,7 @@ package struct AccessParts: Sendable {
     package var records: AccessRecords
     package var admissions: Admissions
     package var gossipKeys: GossipKeys
-    /// Fires when a CA rotation finishes and certificates from the old CA are no longer valid.
+    /// Fires when a step of a CA rotation makes some certificates invalid.
     package let rotated = Alarm()
 
     package init(identity: NodeIdentity, records: AccessRecords, admissions: Admissions, gossipKeys: GossipKeys) {
@@ -19,6 +19,6 @@ package struct AccessParts: Sendable {
     package var credentials: Credentials { Credentials(identity: identity, records: records) }
     package var tokens: Tokens { Tokens(identity: identity, records: records) }
     package var rotation: AuthorityRotation {
-        AuthorityRotation(credentials: credentials, cluster: gossipKeys.cluster, finished: rotated)
+        AuthorityRotation(credentials: credentials, cluster: gossipKeys.cluster, narrowed: rotated)
     }
 }

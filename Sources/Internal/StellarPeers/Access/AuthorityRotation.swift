@@ -18,7 +18,8 @@ import SwiftProtobuf
 /// ```
 ///
 /// A step starts only after all nodes have finished the previous one, so nodes never reject each other. After a
-/// failure, the command can be run again and starts over with another new CA.
+/// failure, the command can be run again and starts over with another new CA. From step 2 until the old connections are
+/// closed, a node serves only the nodes that take part: the holder of the old key may have listed a node of their own.
 ///
 /// A node that is offline cannot get the new CA later by itself: whoever has the old key could pose as that node.
 package struct AuthorityRotation: Sendable {
@@ -29,8 +30,8 @@ package struct AuthorityRotation: Sendable {
 
     package var credentials: Credentials
     package var cluster: ClusterOperations
-    /// Woken once this node accepts only the new CA.
-    package var finished: Alarm
+    /// Woken when this node stops accepting some certificates.
+    package var narrowed: Alarm
 
     /// - Parameter isForced: Whether to leave out the nodes that are offline.
     /// - Returns: See ``RecoverySteps``.
@@ -38,7 +39,8 @@ package struct AuthorityRotation: Sendable {
         // Otherwise the holder of the old key could join and get the new one.
         try await credentials.records.closeWindow()
         // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
-        let offline = await nodes().filter { !$0.isAvailable }
+        let all = await nodes()
+        let offline = all.filter { !$0.isAvailable }
         guard offline.isEmpty || isForced else {
             throw StellarError(
                 .failedPrecondition,
@@ -49,11 +51,12 @@ package struct AuthorityRotation: Sendable {
         try await pauseBackups()
         try await credentials.records.addNotice(ofReplacing: credentials.identity.authority)
         let new = try CertificateAuthority.make(cluster: credentials.identity.own.cluster)
-        func perform(_ step: Step) async throws -> [String] {
+        let included = all.filter(\.isAvailable)
+        func perform(_ step: Step, among nodeKeys: [String] = []) async throws -> [String] {
             let request = PeerNodeChangeAuthorityRequest.with {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
+                $0.nodeKeys = nodeKeys
             }
-            let included = await nodes().filter { node in !offline.contains { $0.id == node.id } }
             let shares = await cluster.everywhere(
                 included,
                 here: { try await apply(request) },
@@ -67,19 +70,23 @@ package struct AuthorityRotation: Sendable {
                 )
             }
             try await cluster.clock.sleep(for: Self.pause)
-            return included.map(\.id)
+            return shares.compactMap { try? $0.result?.get().nodeKey }
+        }
+        func endLogins() async throws -> [String] {
+            await cluster.store.sync(with: included.filter { !$0.isSelf }.map(\.id))
+            try await credentials.records.closeWindow()
+            return try await credentials.endAllLogins()
         }
         // No node grants access from here on. An old login must end before any signs with the new CA, or it could renew itself.
-        let accepting = try await perform(.accept)
-        await cluster.store.sync(with: accepting.filter { $0 != cluster.own.id })
-        let logins = try await credentials.endAllLogins()
-        // One of them may have opened it again.
-        try await credentials.records.closeWindow()
-        _ = try await perform(.use)
-        let current = try await perform(.finish)
+        let nodeKeys = try await perform(.accept)
+        var logins = try await endLogins()
+        _ = try await perform(.use, among: nodeKeys)
+        // An old login may have opened the window again, and an impostor node may have written a token.
+        logins += try await endLogins()
+        _ = try await perform(.finish)
         return RecoverySteps(
             store: cluster.store,
-            nodes: (current, offline.map(\.id)),
+            nodes: (included.map(\.id), offline.map(\.id)),
             logins: logins,
             now: cluster.clock.unixSeconds
         ).lines
@@ -106,7 +113,7 @@ package struct AuthorityRotation: Sendable {
     }
 
     /// Applies one step on this node.
-    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
+    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws -> PeerNodeChangeAuthorityResponse {
         let (identity, new) = (
             credentials.identity, CertificateAuthority(certificate: request.certificate, key: request.key)
         )
@@ -116,6 +123,7 @@ package struct AuthorityRotation: Sendable {
         let old = try identity.authority
         switch request.step {
         case .accept:
+            identity.rotationKeys = nil
             // This key never leaves the node, so it needs no coordination. The last step closes connections, and could
             // lose the result.
             try await cluster.store.database.rotateKey()
@@ -125,18 +133,23 @@ package struct AuthorityRotation: Sendable {
             )
         case .use:
             let both = CertificateAuthority(certificate: new.certificate + old.certificate, key: new.key)
+            identity.rotationKeys = Set(request.nodeKeys)
+            // The write also empties the cache of accepted nodes.
+            try await credentials.records.closeWindow()
+            narrowed.wake()
             try identity.change(to: both, renews: true)
         case .finish:
             try identity.change(to: new, renews: false)
-            finished.wake()
+            narrowed.wake()
         case .unknown, .UNRECOGNIZED: throw StellarError(.invalidArgument, "unknown CA rotation step")
         }
+        return .with { $0.nodeKey = identity.fingerprint }
     }
 }
 
 extension CertificateAuthority {
     /// Whether the bundle contains both the old and the new CA certificate.
-    var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
+    package var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
 
     /// Throws during a rotation, in which the holder of the old key must not get anything from the new one.
     func requireSettled() throws(StellarError) {

@@ -20,7 +20,7 @@ package struct BearerTokens: Sendable {
 
     private let store: any StoreBackend
     private let cluster: String
-    private let authority: @Sendable () -> String
+    private let authority: @Sendable () throws -> String
     private let clock: HostClock
     private let random: RandomSource
     /// Keeps two simultaneous requests from using the same link.
@@ -30,11 +30,11 @@ package struct BearerTokens: Sendable {
     /// - Parameters:
     ///   - cluster: The cluster's id. Tokens of other clusters are not valid.
     ///   - authority: Returns the current CA's key. A token ends with it, even one that was granted on a node that missed
-    ///     the rotation.
+    ///     the rotation. While this throws, no token is valid or made.
     package init(
         store: any StoreBackend,
         cluster: String,
-        authority: @escaping @Sendable () -> String,
+        authority: @escaping @Sendable () throws -> String,
         clock: HostClock,
         random: RandomSource = .system
     ) {
@@ -128,7 +128,8 @@ package struct BearerTokens: Sendable {
     }
 
     private func record(of token: String) -> BearerToken? {
-        guard let record = store.get(key(of: token), from: Tables.bearerTokens), !hasExpired(record),
+        guard let key = try? key(of: token), let record = store.get(key, from: Tables.bearerTokens),
+            !hasExpired(record),
             AccessIdentity(uri: record.identity)?.cluster == cluster
         else { return nil }
         // A node that was cut off may have created the session after its login was revoked.
@@ -150,8 +151,8 @@ package struct BearerTokens: Sendable {
         return text
     }
 
-    private func key(of token: String) -> String {
-        Digest.sha256(Array((authority().filter { !$0.isWhitespace } + token).utf8)).hexadecimal
+    private func key(of token: String) throws -> String {
+        Digest.sha256(Array((try authority().filter { !$0.isWhitespace } + token).utf8)).hexadecimal
     }
 }
 
@@ -160,7 +161,7 @@ extension BearerTokens {
         self.init(
             store: store,
             cluster: identity.own.cluster,
-            authority: { (try? identity.authority.key) ?? "" },
+            authority: { try identity.authority.key },
             clock: clock
         )
     }

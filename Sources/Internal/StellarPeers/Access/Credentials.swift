@@ -83,6 +83,12 @@ package struct Credentials: Sendable {
     /// leniency that is meant only for nodes.
     package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
+            || isLeftOutOfRotation(certificate)
+    }
+
+    /// Whether a CA rotation is in progress in which the certificate's owner takes no part.
+    package func isLeftOutOfRotation(_ certificate: RPCPeerCertificate) -> Bool {
+        identity.rotationKeys?.contains(certificate.keyFingerprint) == false
     }
 
     /// Revokes all certificates and tokens of a login, and the tokens that it created.

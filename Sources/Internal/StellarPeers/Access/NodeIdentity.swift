@@ -25,6 +25,7 @@ package struct NodeIdentity: Sendable {
     /// Also locks the files, so that a renewal never signs with a CA that is being replaced.
     private final class Current: Sendable {
         let expiry: Mutex<Int64>
+        let rotationKeys = Mutex<Set<String>?>(nil)
 
         init(expiry: Int64) { self.expiry = Mutex(expiry) }
     }
@@ -72,6 +73,12 @@ package struct NodeIdentity: Sendable {
             }
             return authority
         }
+    }
+
+    /// The ``fingerprint``s of the only nodes that are served while the CA is replaced; otherwise nil.
+    package var rotationKeys: Set<String>? {
+        get { current.rotationKeys.withLock { $0 } }
+        nonmutating set { current.rotationKeys.withLock { $0 = newValue } }
     }
 
     /// The expiry time of the node's certificate, in seconds since 1970.
