@@ -19,6 +19,6 @@ package struct AccessParts: Sendable {
     package var credentials: Credentials { Credentials(identity: identity, records: records) }
     package var tokens: Tokens { Tokens(identity: identity, records: records) }
     package var rotation: AuthorityRotation {
-        AuthorityRotation(credentials: credentials, cluster: gossipKeys.cluster, narrowed: rotated)
+        AuthorityRotation(credentials: credentials, gossipKeys: gossipKeys, narrowed: rotated)
     }
 }

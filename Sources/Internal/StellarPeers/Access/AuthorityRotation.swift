@@ -7,7 +7,7 @@ package import StellarSystem
 import SwiftProtobuf
 
 /// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also re-encrypts its
-/// database with a new key.
+/// database with a new key, and gets a new gossip key.
 ///
 /// ```
 ///            accepted     signs
@@ -29,9 +29,11 @@ package struct AuthorityRotation: Sendable {
     private static let pause = Duration.seconds(2)
 
     package var credentials: Credentials
-    package var cluster: ClusterOperations
+    package var gossipKeys: GossipKeys
     /// Woken when this node stops accepting some certificates.
     package var narrowed: Alarm
+
+    private var cluster: ClusterOperations { gossipKeys.cluster }
 
     /// - Parameter isForced: Whether to leave out the nodes that are offline.
     /// - Returns: See ``RecoverySteps``.
@@ -52,6 +54,10 @@ package struct AuthorityRotation: Sendable {
         try await credentials.records.addNotice(ofReplacing: credentials.identity.authority)
         let new = try CertificateAuthority.make(cluster: credentials.identity.own.cluster)
         let included = all.filter(\.isAvailable)
+        func failure(_ reason: String, at step: Step) -> StellarError {
+            let retry = Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : []))
+            return StellarError(.unavailable, "\(reason); \(Self.state(afterFailing: step)). To try again: \(retry)")
+        }
         func perform(_ step: Step, among nodeKeys: [String] = []) async throws -> [String] {
             let request = PeerNodeChangeAuthorityRequest.with {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
@@ -62,13 +68,7 @@ package struct AuthorityRotation: Sendable {
                 here: { try await apply(request) },
                 there: { try await $0.changeAuthority(request) }
             )
-            if let failure = shares.firstFailure() {
-                let retry = Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : []))
-                throw StellarError(
-                    .unavailable,
-                    "\(failure); \(Self.state(afterFailing: step)). To try again: \(retry)"
-                )
-            }
+            if let reason = shares.firstFailure() { throw failure(reason, at: step) }
             try await cluster.clock.sleep(for: Self.pause)
             return shares.compactMap { try? $0.result?.get().nodeKey }
         }
@@ -81,6 +81,12 @@ package struct AuthorityRotation: Sendable {
         let nodeKeys = try await perform(.accept)
         var logins = try await endLogins()
         _ = try await perform(.use, among: nodeKeys)
+        // Gossip carries writes of the store too, and an impostor could fetch its key until now.
+        try await gossipKeys.change(among: included)
+        if let late = await nodes().first(where: { node in node.isAvailable && !included.contains { $0.id == node.id } }
+        ) {
+            throw failure("\(late.id) appeared during the rotation", at: .use)
+        }
         // An old login may have opened the window again, and an impostor node may have written a token.
         logins += try await endLogins()
         _ = try await perform(.finish)
