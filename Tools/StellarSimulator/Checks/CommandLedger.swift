@@ -277,8 +277,15 @@ struct CommandLedger {
         let all = commands.filter { $0.app == desired.app.name }
         let final = RolloutReport(desired, command: latest)
         // A rollback gives way to a deploy that succeeded without its knowledge; see `AppRecords`.
+        // That deploy's daemon may have crashed just before it could answer.
         let isCorrected =
-            final.isRollback && all.contains { $0.isAcknowledged && $0.report?.revision == final.revision }
+            final.isRollback
+            && all.contains { command in
+                guard case .unknown = command.outcome, case .create(let app) = command.kind else {
+                    return command.isAcknowledged && command.report?.revision == final.revision
+                }
+                return app.services.map(Shape.init) == desired.release.app.services.map(Shape.init)
+            }
         var reversed = all.filter {
             $0.report?.command == latest && $0.report != final && !(isCorrected && $0.report?.isRollback == true)
         }
