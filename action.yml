@@ -3,7 +3,7 @@ description: Installs sctl, logs in to a Stellar cluster and deploys a Compose p
 
 inputs:
   login:
-    description: The output of `sctl cluster access grant`. Pass it from a secret.
+    description: The output of `sctl access grant`. Pass it from a secret.
     required: true
   pull:
     description: The services that get the newest image of their tag, separated by commas, or `all` or `none`.

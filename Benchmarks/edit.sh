@@ -155,7 +155,7 @@ start_docker
 connect
 start_builder
 write_project
-on 0 cluster access grant laptop --role deploy > "$work/login" 2> /dev/null
+on 0 access grant laptop --role deploy > "$work/login" 2> /dev/null
 quietly "${on_laptop[@]}" sctl login "$work/login"
 
 version=0

@@ -93,7 +93,7 @@ inside ip address add 203.0.113.254/24 dev internet
 for number in 1 2; do add_public "h$number" $number; done
 for number in $(seq 3 "$nodes"); do add_hidden "$number"; done
 start_node 1
-token=$(sctl 1 cluster token create --uses "$nodes" --quiet)
+token=$(sctl 1 cluster token --uses "$nodes" --quiet)
 for number in $(seq 2 "$nodes"); do start_node "$number" --peer 203.0.113.1 --join "$token"; done
 settle
 # Gossip uses the address inside the tunnel.

@@ -44,7 +44,7 @@ services:
 volumes: {data: {}}
 END
     quietly on 0 volumes create bench.data --node node-0
-    quietly on 0 deploy -f "$work/compose.yaml"
+    quietly on 0 deploy -f "$work/compose.yaml" --allow public-database
     # Each unit of scale adds 15 MB.
     quietly "${pgbench[@]}" --initialize --scale $(((megabytes + 14) / 15))
     quietly on 0 exec bench.db -- psql -c CHECKPOINT

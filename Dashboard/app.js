@@ -107,7 +107,7 @@ function services(app) {
 }
 
 const serviceName = (name, image) =>
-  [h('b', name), h('div.note.clip', { title: image }, image.replace(/^.*\/|@sha256:.*/g, ''))];
+  [h('b', name), h('div.note.clip', { title: image }, image.replace(/^([^/]*pushed\.stellar|docker\.io(\/library)?)\/|@sha256:.*/g, ''))];
 
 /** A row for the service. If it has several replicas, a row for each of them follows. */
 function serviceRows(service, replicas) {
@@ -190,13 +190,17 @@ function history(app, versions) {
         body: { version: version.id },
         done: `Rolled back ${app} to v${version.number}.`,
       })),
+    version.subject && h('div.note', version.author ? `${version.subject} (${version.author})` : version.subject),
     version.failure && h('div.note', version.failure),
     version.changes.map(change => h('div.note', change)),
-    version.diff && h('details', { open: version === versions[0] && version.diff.length <= SHORT_DIFF },
+    version.diff && h('details', { open: version === versions[0] && isShort(version.diff) },
       h('summary', count(version.diff.length, 'changed setting')), diff(version.diff))));
   const list = h('ul.rows', { tabindex: 0, 'aria-label': 'Versions' }, rows);
   return card('History', null, rows.length ? list : empty('No versions yet.'));
 }
+
+// Digests mean nothing to a reader, so they stay folded.
+const isShort = changes => changes.length <= SHORT_DIFF && !changes.some(change => /@sha256:/.test(change.new_value));
 
 const diff = changes => h('div.diff', changes.map(change => {
   const field = [...change.name.split('.').slice(1), change.field].join('.');

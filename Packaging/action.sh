@@ -18,7 +18,7 @@ sed "s|@URL@|${url%/}|; s|@KEY@|$(cut -d' ' -f1,2 <<< "$PUBLIC_KEY" | head -n 1)
 echo "$STELLAR_PREFIX/bin" >> "$GITHUB_PATH"
 
 sctl login - <<< "$login"
-trap 'sctl logout' EXIT
+trap 'sctl context rm' EXIT
 set -f
 # shellcheck disable=SC2086 # The arguments are separate words.
 sctl deploy $ARGUMENTS

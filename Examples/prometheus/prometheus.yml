@@ -1,7 +1,7 @@
 # Scrapes every node of a Stellar cluster. Create the two files next to this one:
 #
-#     sctl cluster access grant prometheus --role view --token > stellar.token
-#     sctl cluster access ca > stellar-ca.pem
+#     sctl access grant prometheus --role view --token > stellar.token
+#     sctl access list --ca > stellar-ca.pem
 global:
   scrape_interval: 15s
 

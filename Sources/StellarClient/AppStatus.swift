@@ -185,10 +185,15 @@ public struct AppRevision: Sendable, Hashable, Codable {
     public var isLost = false
     /// The hash of its Git commit, followed by `-dirty` if tracked files had uncommitted changes; nil if unknown.
     public var commit: String?
+    /// The first line of the commit's message; nil if unknown, or for the view role.
+    public var subject: String?
+    /// The name of the commit's author; nil if unknown, or for the view role.
+    public var author: String?
     package var source = SourceMessage(ApplicationVersion())
 
     private enum CodingKeys: CodingKey {
-        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost, commit
+        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost
+        case commit, subject, author
     }
 
     init(_ version: ApplicationVersion) {
@@ -204,6 +209,8 @@ public struct AppRevision: Sendable, Hashable, Codable {
         isImageMissing = version.imageMissing
         isLost = version.lost
         commit = version.commit.nonEmpty
+        subject = version.subject.nonEmpty
+        author = version.author.nonEmpty
         source = SourceMessage(version)
     }
 

@@ -9,6 +9,31 @@ extension ClusterClient {
     /// Receives the progress of a change, one event at a time and in order.
     public typealias ProgressHandler = @Sendable (DeployEvent) async -> Void
 
+    /// Loads a project from the files that its app was last deployed from, except those that `options` choose.
+    ///
+    /// - Throws: `ComposeError`, as `ComposeProject` does, or if the checkout lacks one of those files.
+    public func project(
+        in directory: String = ".",
+        options: ComposeProject.Options = .init()
+    ) async throws -> ComposeProject {
+        try ComposeProject(directory: directory, options: await addingRememberedFiles(to: options, in: directory))
+    }
+
+    package func addingRememberedFiles(
+        to options: ComposeProject.Options,
+        in directory: String
+    ) async throws -> ComposeProject.Options {
+        var options = options
+        options.pipes = options.pipes ?? PipeContents()
+        let outline = ProjectOutline.load(in: directory, options: options)
+        if let name = outline.composeName,
+            let app = try await existingApp(Name.app(forProject: name))?.definition.decodedSpec
+        {
+            options.remembered = FileSelection(of: app).map { ($0, name) }
+        }
+        return options
+    }
+
     /// Deploys or updates a project with its files and secrets, as `sctl deploy` does, and waits until it is serving.
     ///
     /// This calls ``prepare(_:options:progress:)`` and ``Deployment/run(progress:)``, and throws their errors.
@@ -43,12 +68,18 @@ extension ClusterClient {
     ) async throws -> Deployment {
         var project = project
         var lookups = DeployLookups(client: self, app: project.app.name)
+        var promotion: Promotion?
+        if let environment = options.promotesFrom {
+            let document = project.document
+            promotion = try await Promotion(from: environment, to: &project.app, of: document, client: self)
+        }
         try await project.applyFallbacks(with: &lookups, options: options, progress: progress)
         var deployment = try Deployment(
             of: project.spec,
             in: project,
             client: self,
             options: options,
+            promotion: promotion,
             progress: progress
         )
         deployment.lookups = lookups

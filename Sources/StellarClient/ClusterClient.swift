@@ -15,7 +15,7 @@ public enum ClusterEndpoint: Sendable, Hashable {
     case standard
     /// A context from `sctl context list`, with its login. It uses any node that responds, and learns new ones.
     case context(String)
-    /// The path of a login file from `sctl cluster access grant`. It uses any node that responds, and saves nothing.
+    /// The path of a login file from `sctl access grant`. It uses any node that responds, and saves nothing.
     case login(file: String)
     /// One daemon: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT]`.
     ///
@@ -31,7 +31,7 @@ public enum ClusterEndpoint: Sendable, Hashable {
         if let login = LoginFile(String(decoding: bytes, as: UTF8.self)) { return login }
         throw StellarError(
             .invalidArgument,
-            "\(path) is not a login file; create one with: \(Remedy("cluster", "access", "grant"))"
+            "\(path) is not a login file; create one with: \(Remedy("access", "grant"))"
         )
     }
 

@@ -6,11 +6,15 @@ import StellarYAML
 package struct AppDocument: Sendable {
     var root: JSONNode
     /// The absolute path of the directory that relative paths are resolved against.
-    var directory: String
+    package var directory: String
     var sources: SourceMap
     package var reader: ProjectReader
-    /// The options that select these files and profiles from ``directory``.
-    package var options: [String]
+    /// What the app remembers of its files; nil for an app file.
+    package var selection: FileSelection?
+    /// Whether the files were chosen with knowledge of those that the app remembers.
+    package var knowsRememberedFiles = false
+    /// The files that select the app, as the user would type them.
+    package var fileNames: [String]
     /// The environment variables that secrets can read their values from.
     package var environment: [String: String]
     package var diagnostics: [Diagnostic] = []
@@ -21,6 +25,12 @@ package struct AppDocument: Sendable {
     package var requirements: [Diagnostic] = []
     package var fallbacks = DeployFallbacks()
     var overrideFile: String?
+    /// See the members of ``ComposeModel`` with the same names.
+    package var impliedOverride: (name: String, files: [String])?
+    package var environments: [ProjectEnvironment] = []
+    package var inputs: [ProjectInput] = []
+    var variableFiles: [String: String] = [:]
+    package var missingEnvFile: String?
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -28,7 +38,7 @@ package struct AppDocument: Sendable {
         options: ComposeProject.Options
     ) throws(ComposeError) -> [AppDocument] {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
-        let environment = options.variables
+        let environment = options.processVariables
         let envFiles = options.chosenEnvFiles
         func absolute(_ path: String) -> String { path.isAbsolutePath ? path : "\(directory)/\(path)" }
         func reader() -> ProjectReader {
@@ -36,6 +46,7 @@ package struct AppDocument: Sendable {
             return ProjectReader(
                 allowing: named.filter { !$0.isEmpty }.map(absolute),
                 standardInput: options.standardInput,
+                pipes: options.pipes,
                 confirm: options.confirm
             )
         }
@@ -49,7 +60,8 @@ package struct AppDocument: Sendable {
             do {
                 bytes =
                     try path == "-"
-                    ? options.standardInput : FileBytes.read(absolute(path), limit: 2 * AppFile.maximumSize)
+                    ? options.standardInput
+                    : (options.pipes?.read ?? FileBytes.read)(absolute(path), 2 * AppFile.maximumSize)
             } catch {
                 throw ComposeError("cannot read \(path): \(error)")
             }
@@ -67,19 +79,17 @@ package struct AppDocument: Sendable {
             documents.append(try document.get())
         }
         guard documents.isEmpty else {
-            if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty { return documents }
+            if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty, options.environment == nil {
+                return documents
+            }
             throw ComposeError(
-                "-p, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
+                "-p, --environment, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
             )
         }
         let files = reader()
-        var loader = ComposeLoader(workingDirectory: directory, environment: environment, files: files)
-        loader.paths = options.files
-        loader.projectName = options.name
-        loader.profiles = options.profiles
-        loader.services = options.services
-        loader.envFiles = envFiles
-        return [translate(loader.load(), reader: files)]
+        var document = translate(try options.loader(in: directory, files: files).load(), reader: files)
+        document.knowsRememberedFiles = options.remembered != nil
+        return [document]
     }
 
     private static func translate(_ model: ComposeModel, reader: ProjectReader) -> AppDocument {
@@ -89,14 +99,20 @@ package struct AppDocument: Sendable {
             directory: model.directory,
             sources: model.sources,
             reader: reader,
-            options: model.options,
+            selection: model.selection,
+            fileNames: model.fileNames,
             environment: model.environment,
             diagnostics: translation.diagnostics.map(model.sources.locate),
             composeName: model.name,
             contentMounts: translation.contentMounts,
             requirements: translation.requirements.map(model.sources.locate),
             fallbacks: translation.fallbacks,
-            overrideFile: model.overrideFile
+            overrideFile: model.overrideFile,
+            impliedOverride: model.impliedOverride,
+            environments: model.environments,
+            inputs: model.inputs,
+            variableFiles: model.variableFiles,
+            missingEnvFile: model.missingEnvFile
         )
     }
 
@@ -175,7 +191,7 @@ extension AppDocument {
                 directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
                 sources: sources,
                 reader: reader,
-                options: ["-f", path.pathParts.last ?? path],
+                fileNames: [path == "-" ? "stdin" : path],
                 environment: environment
             )
             reader.enterProject(at: directory)

@@ -20,16 +20,24 @@ public struct ComposeProject: Sendable {
         public var profiles: [String]
         /// The files to read variables from (`--env-file`). The default is those in `COMPOSE_ENV_FILES`, or else `.env`.
         public var envFiles: [String]
-        /// The variables that the project can read. They override those of ``envFiles``. nil means this process's environment.
-        public var environment: [String: String]?
-        /// The files and directories that the project may read outside its own directory or Git repository (`--allow-path`).
+        /// The environment, such as `staging` (`--environment`).
+        ///
+        /// It merges `compose.NAME.yaml` instead of the override file, and reads `.env.NAME` wherever the project names `.env`.
+        /// The app is named `PROJECT-NAME`, except in `production`.
+        public var environment: String?
+        /// The variables that the project can read. They override those of ``envFiles``. nil means those of this process.
+        public var variables: [String: String]?
+        /// The files and directories that the project may read outside its own directory or Git repository (`--allow path=PATH`).
         public var allowedPaths: [String]
         /// The services that the user has named, whose profiles are enabled too.
         package var services: [String] = []
         /// The content of the file `-`.
         package var standardInput: [UInt8] = []
         /// Asks the user whether the project may read a path that is not allowed.
-        package var confirm: @Sendable (_ question: String) -> Bool = { _ in false }
+        package var confirm: @Sendable (_ path: String, _ question: String) -> Bool = { _, _ in false }
+        /// The files that the app was deployed from, and its project's name. The files must not lead to another app.
+        package var remembered: (selection: FileSelection, name: String)?
+        package var pipes: PipeContents?
 
         /// Creates options. The defaults are those of `docker compose`.
         public init(
@@ -37,7 +45,8 @@ public struct ComposeProject: Sendable {
             name: String? = nil,
             profiles: [String] = [],
             envFiles: [String] = [],
-            environment: [String: String]? = nil,
+            environment: String? = nil,
+            variables: [String: String]? = nil,
             allowedPaths: [String] = []
         ) {
             self.files = files
@@ -45,14 +54,33 @@ public struct ComposeProject: Sendable {
             self.profiles = profiles
             self.envFiles = envFiles
             self.environment = environment
+            self.variables = variables
             self.allowedPaths = allowedPaths
         }
 
-        var variables: [String: String] { environment ?? ProcessInfo.processInfo.environment }
+        var processVariables: [String: String] { variables ?? ProcessInfo.processInfo.environment }
+
+        /// The loader for these options.
+        func loader(in directory: String, files: any ProjectFiles) throws(ComposeError) -> ComposeLoader {
+            var loader = ComposeLoader(workingDirectory: directory, environment: processVariables, files: files)
+            loader.paths = self.files
+            loader.projectName = remembered?.name ?? name
+            loader.profiles = profiles
+            loader.services = services
+            loader.envFiles = chosenEnvFiles
+            loader.projectEnvironment = remembered?.selection.environment
+            if let environment { loader.projectEnvironment = try ProjectEnvironment(environment) }
+            // The files of an app without an environment do not carry over to one.
+            if loader.projectEnvironment == remembered?.selection.environment {
+                loader.remembered = remembered?.selection
+            }
+            return loader
+        }
 
         /// The files that the user chose, with the option or with its variable.
         package var chosenEnvFiles: [String] {
-            envFiles.nonEmpty ?? variables["COMPOSE_ENV_FILES", default: ""].split(separator: ",").map(String.init)
+            envFiles.nonEmpty
+                ?? processVariables["COMPOSE_ENV_FILES", default: ""].split(separator: ",").map(String.init)
         }
     }
 
@@ -105,6 +133,11 @@ public struct ComposeProject: Sendable {
         self.document = document
         self.files = files.uploads
         self.secrets = secrets.uploads
+        self.document.inputs += secrets.inputs.map { input in
+            var input = input
+            input.file = input.file ?? document.variableFiles[input.name]
+            return input
+        }
         unreadableSecrets = secrets.errors.map {
             document.sources.locate(Diagnostic(.warning, "", at: $0.offset, $0.message))
         }

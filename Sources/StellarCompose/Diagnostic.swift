@@ -27,6 +27,7 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     /// An offset in a ``SourceMap``.
     package var offset: Int?
     var fix: [OverrideEdit] = []
+    package var isAboutMissingFile = false
 
     package init(_ severity: Severity, _ path: String, at offset: Int?, _ message: String) {
         self.severity = severity

@@ -5,6 +5,8 @@ import StellarPlatform
 package struct ProjectOutline: Sendable {
     /// The app's name; nil if there is no project, or an error hides its name.
     package var app: String?
+    /// The project's name as Docker Compose spells it.
+    package var composeName: String?
     /// The keys of the services and jobs, in all profiles.
     package var services: [String] = []
     /// The keys of the named volumes.
@@ -15,17 +17,12 @@ package struct ProjectOutline: Sendable {
     /// Finds the project as a deploy does. It asks no questions, and does not read standard input.
     package static func load(in directory: String, options: ComposeProject.Options) -> ProjectOutline {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
-        let environment = options.variables
-        let envFiles = options.chosenEnvFiles
-        let typed = (options.files + envFiles).map { LexicalPath.absolute($0, in: directory) }
-        var loader = ComposeLoader(
-            workingDirectory: directory,
-            environment: environment,
-            files: ProjectReader(allowing: typed)
-        )
-        loader.paths = options.files
-        loader.projectName = options.name
-        loader.envFiles = envFiles
-        return loader.outline()
+        let typed = (options.files + options.chosenEnvFiles).map { LexicalPath.absolute($0, in: directory) }
+        do {
+            let reader = ProjectReader(allowing: typed, standardInput: options.standardInput, pipes: options.pipes)
+            return try options.loader(in: directory, files: reader).outline()
+        } catch {
+            return ProjectOutline(problem: error.description)
+        }
     }
 }

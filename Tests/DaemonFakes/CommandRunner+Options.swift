@@ -19,7 +19,7 @@ extension CommandRunner {
         request.files = files
         request.secrets = secrets
         request.backsUp = backsUp
-        request.commit = commit
+        request.provenance = Provenance(commit: commit)
         return try await run(request, progress)
     }
 }

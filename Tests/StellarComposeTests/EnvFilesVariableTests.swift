@@ -12,7 +12,7 @@ struct EnvFilesVariableTests {
                 "a.env": "COMPOSE_PROJECT_NAME=a", "qa.env": "COMPOSE_PROJECT_NAME=qa",
             ]
             for (name, text) in files { try TemporaryDirectory.write(text.utf8, to: "\(directory)/\(name)") }
-            let options = ComposeProject.Options(envFiles: envFiles, environment: ["COMPOSE_ENV_FILES": "a.env,qa.env"])
+            let options = ComposeProject.Options(envFiles: envFiles, variables: ["COMPOSE_ENV_FILES": "a.env,qa.env"])
             try expectEqual(ComposeProject(directory: directory, options: options).app.name, app)
             #expect(ProjectOutline.load(in: directory, options: options).app == app)
         }

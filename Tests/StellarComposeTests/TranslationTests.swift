@@ -31,6 +31,12 @@ struct TranslationTests {
         )
     }
 
+    @Test(arguments: [("replicas: 2", "use deploy.replicas"), ("Hostname: a", "use hostname")])
+    func nativeSettingsAreOnlyThoseThatComposeLacks(setting: String, advice: String) {
+        let errors = translate("services: {web: {image: a, x-stellar: {\(setting)}}}").messages(.error)
+        #expect(errors.count == 1 && errors[0].hasSuffix(advice), "\(errors)")
+    }
+
     @Test(arguments: ["type: bind, source: ./up", "type: volume, source: up"], [false, true])
     func startFirstNeedsADeclaredScope(mount: String, isDeclared: Bool) throws {
         let scope = isDeclared ? "x-stellar: {scope: app}" : ""
@@ -147,7 +153,7 @@ struct TranslationTests {
         ),
         ("pre_start: [{command: a b, environment: [A=1]}]", #""pre_start": [{"command": ["a", "b"], "env": ["A=1"]}]"#),
         (
-            "user: a, x-stellar: {lost_after: 5s, process: {workdir: /w}}",
+            "user: a, working_dir: /w, x-stellar: {lost_after: 5s}",
             #""lost_after": "5s", "process": {"user": "a", "workdir": "/w"}"#
         ),
     ])

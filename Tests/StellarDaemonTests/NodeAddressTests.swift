@@ -78,7 +78,7 @@ struct NodeAddressTests {
         #expect(refusal(wireGuard: true).hasSuffix("--overlay wireguard"))
         #expect(refusal(from: "203.0.113.7", wireGuard: false).hasPrefix("this node connects through NAT"))
         hello.usesWireguard = true
-        #expect(refusal(wireGuard: false).hasSuffix("`sctl network encrypt`"))
+        #expect(refusal(wireGuard: false).hasSuffix("`sctl cluster encrypt`"))
         #expect(refusal(from: "203.0.113.7", wireGuard: true).isEmpty)
 
         var names: [IPv4Address: String] = [:]

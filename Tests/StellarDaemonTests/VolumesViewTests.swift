@@ -196,7 +196,7 @@ struct VolumesViewTests {
         try await FakeNodes.with { nodes in
             try await deploy(nodes)
             var request = ApplicationPlanRequest.with { $0.create = ApplicationCreateRequest(app(volume: "other")) }
-            await expectError("--allow-empty-volumes") { try await nodes["n1"].apps.plan(request) }
+            await expectError("--allow empty-volumes") { try await nodes["n1"].apps.plan(request) }
             request.create.allowEmptyVolumes = true
             let notes = try await nodes["n1"].apps.plan(request).steps.map(\.note).joined(separator: "\n")
             #expect(notes.contains("keeps unused volume demo.data; creates volume demo.other"), "\(notes)")

@@ -34,7 +34,7 @@ import Testing
             app.services[0].process.env = ["A=1"]
             try await nodes["n1"].apps.create(app) { _ in }
             let changes = try nodes["n1"].view.history(of: "demo")[0].changes
-            #expect(changes == ["web: image (different build, same tag), variable A"])
+            #expect(changes == ["web: newer image, variable A"])
         }
     }
 

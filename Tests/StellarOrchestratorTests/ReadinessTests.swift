@@ -188,7 +188,7 @@ struct ReadinessTests {
         report.dnsProblem = .elsewhere(["203.0.113.7"])
         report.isCertificatePending = true
         #expect(report.failure?.contains("sctl logs shop.web") == true)
-        let advice = ["resolves to 203.0.113.7", "sctl proxy certs"]
+        let advice = ["resolves to 203.0.113.7", "sctl proxy list --certs"]
         #expect(report.warnings.elementsEqual(advice) { $0.contains($1) }, "\(report.warnings)")
     }
 

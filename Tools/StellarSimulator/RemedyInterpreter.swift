@@ -27,8 +27,8 @@ final class RemedyInterpreter: Sendable {
 
     /// Commands that only read, and `node remove`, which needs the API that simulated daemons lack. Only `why` is run.
     private static let inert = [
-        ["why"], ["logs"], ["history"], ["top"], ["cluster", "health"], ["cluster", "nodes"], ["volumes", "list"],
-        ["backups", "list"], ["proxy", "list"], ["proxy", "certs"], ["node", "remove", "--gone"],
+        ["why"], ["logs"], ["history"], ["top"], ["cluster", "health"], ["node", "list"], ["volumes", "list"],
+        ["backups", "list"], ["proxy", "list"], ["proxy", "list", "--certs"], ["node", "remove", "--gone"],
     ]
 
     private let project: App

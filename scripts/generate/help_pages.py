@@ -13,7 +13,10 @@ def run(binary, *arguments):
 
 def pages(binary, path=()):
     """Yields the path and the help of each command, depth first."""
-    text = run(binary, *path, "--help")
+    is_sctl = os.path.basename(binary) == "sctl"
+    text = run(binary, "help", "all", *path).rstrip() + "\n" if is_sctl else run(binary, *path, "--help")
+    if is_sctl and not path:
+        text += "".join(f"\n{run(binary, 'help', topic)}" for topic in ("risks", "exit-codes"))
     yield list(path), text
     for section in re.findall(r"^[A-Z ]*COMMANDS:\n((?:  .*\n)+)", text, re.MULTILINE):
         for name in re.findall(r"^  ([a-z][a-z-]*)", section, re.MULTILINE):

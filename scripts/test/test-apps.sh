@@ -28,7 +28,7 @@ inside() { sctl exec "$app.$1" -- "${@:2}"; }
 # deploy REVISION: a new revision replaces the containers.
 deploy() {
     echo "REVISION=$1" > .env
-    sctl deploy
+    sctl deploy --allow privileges,public-database
 }
 
 runs_on_every_server() { for number in 1 2 3; do has "$app." on $number 'ctr tasks list -q'; done; }

@@ -83,7 +83,7 @@ deploy_projects() {
         cd "$work/$project$1"
         if [ "$project" = guestbook ]; then write_guestbook; else cp "$files/$project"/* "$files/index.cgi" .; fi
         printf 'SITE=%s.example.com\nPORT=%s\n' "$project$1" $((port++)) > .env
-        sctl deploy
+        sctl deploy --allow public-database
         works $first "$project$1"
     done
 }

@@ -120,7 +120,7 @@ deploy_from() {
 
 sets_up_a_server_behind_nat() {
     sctl cluster init root@server1
-    sctl cluster access grant ci --role deploy --apps shop > "$work/ci.login"
+    sctl access grant ci --role deploy --apps shop > "$work/ci.login"
 }
 
 deploys_from_ci() {
@@ -297,8 +297,8 @@ serves_a_site_through_one_server() {
 
 replaces_it_while_the_site_is_offline() {
     # After a revocation, the site trusts only the nodes that it knows.
-    sctl cluster access grant eve --role view > /dev/null
-    sctl cluster access revoke eve
+    sctl access grant eve --role view > /dev/null
+    sctl access revoke eve
     sctl deploy
     "$machines" site1 cut
     eventually alive 1
@@ -328,7 +328,7 @@ asks_before_a_site_rejoins_after_a_rotation() {
     "$machines" site1 cut
     eventually alive 4
     sctl cluster rotate --force
-    on 3 'sctl cluster access grant mallory --role admin'
+    on 3 'sctl access grant mallory --role admin'
     "$machines" site1 restore
     refused 'granted access to mallory' sctl node add root@server3
     alive 4

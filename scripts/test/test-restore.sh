@@ -28,7 +28,7 @@ runs_the_tutorials_app() {
         for guest in {1..10}; do sign $number "guest-$number-$guest"; done
     done
     has_every_guest 1
-    sctl cluster access grant alice --role deploy > "$SERVERS_DIR/alice.login"
+    sctl access grant alice --role deploy > "$SERVERS_DIR/alice.login"
 }
 
 backs_up_twice() {
@@ -70,7 +70,7 @@ accepts_new_rows() {
 accepts_an_old_login() {
     "$machines" run sctl login --name alice --addr 203.0.113.10 - < "$SERVERS_DIR/alice.login"
     has Grace sctl --context alice exec guestbook.db -- psql -U postgres -c 'TABLE guests'
-    refused admin sctl --context alice cluster access grant bob --role view
+    refused admin sctl --context alice access grant bob --role view
 }
 
 journey() {

@@ -125,7 +125,7 @@ mounts_each_servers_own_files() {
     x-stellar: {node: server$number}
 END
     done
-    sctl deploy -f files.yaml
+    sctl deploy -f files.yaml --allow privileges
     for number in 1 2; do has "disk of server$number" laptop curl -fsS -m 10 http://server$number:808$number; done
     # This name points to server1, so the request crosses the tunnel.
     eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
@@ -156,7 +156,7 @@ END
 # Runs the step of action.yml as a user who has neither sctl nor SSH access.
 deploys_from_ci() {
     local login
-    login=$(sctl cluster access grant ci --role deploy --apps 'hello')
+    login=$(sctl access grant ci --role deploy --apps 'hello')
     mkdir "$work/action"
     tar -C "$checkout" -c Packaging Sources/Internal/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
     readme_block yaml | sed s/hello.example/ci.example/ > "$SERVERS_DIR/laptop/root/home/alice/compose.yaml"
@@ -234,7 +234,7 @@ adds_a_node_with_sudo() {
     has 'server2 joined the cluster' typing secret node add alice@server2
     has server1 sctl --addr ssh://alice@server2 cluster nodes
     has 'already in the cluster' sctl node add root@server2
-    has 'already uses WireGuard' sctl network encrypt
+    has 'already uses WireGuard' sctl cluster encrypt
 }
 
 keeps_containers_when_the_daemon_restarts() {

@@ -112,7 +112,7 @@ installs_the_old_version() {
     old_sctl node add root@server2
     has hidden old_sctl node add root@server3
     "$machines" site1 close-ssh
-    old_sctl cluster access grant ci --role deploy --apps shop > "$work/ci.login"
+    old_sctl access grant ci --role deploy --apps shop > "$work/ci.login"
     mkdir "$work/ci"
     ci "$work/old/sctl" login "$work/ci.login"
 }

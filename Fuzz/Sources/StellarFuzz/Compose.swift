@@ -8,6 +8,8 @@ private struct FuzzedFiles: ProjectFiles {
     func enterProject(at directory: String) {}
     func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
     func exceedsUploadLimit(_ path: String) -> Bool { false }
+    func names(in directory: String) -> [String] { contents.keys.compactMap(\.pathParts.last) }
+    func repository(containing directory: String) -> String? { nil }
 
     static let paths = ["/p/compose.yaml", "/p/.env", "/p/compose.override.yaml", "/p/a/b.yaml"]
     let contents: [String: ArraySlice<UInt8>]
@@ -30,6 +32,19 @@ private struct FuzzedFiles: ProjectFiles {
     let files = FuzzedFiles(contents: Dictionary(uniqueKeysWithValues: zip(FuzzedFiles.paths, parts)))
     let loader = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files)
     _ = loader.outline()
+    var app = App(name: "p")
+    app.labels["stellar.files"] = String(decoding: parts.last ?? [], as: UTF8.self)
+    if let remembered = FileSelection(of: app) {
+        let paths = remembered.files + remembered.envFiles
+        require(
+            paths.allSatisfy { LexicalPath.absolute($0, in: "/p").isPath(atOrBelow: "/p") },
+            "remembered files stay in the project"
+        )
+        var recalling = loader
+        recalling.remembered = remembered
+        recalling.projectEnvironment = remembered.environment
+        _ = recalling.load()
+    }
     let project = loader.load()
     let hasError = project.diagnostics.contains { $0.severity == .error }
     require(project.root.value != .null || hasError, "an unusable project has an error")

@@ -1,7 +1,7 @@
 import NIOCore
-import StellarAPI
 import StellarRPC
 
+@testable import StellarAPI
 @testable import StellarCore
 
 /// Fuzzes a create request. Any request that passes the check must decode and convert without trapping.
@@ -10,7 +10,9 @@ import StellarRPC
     guard (try? RequestCheck().check(ByteBuffer(bytes: input), of: create)) != nil,
         let request = try? ApplicationCreateRequest(serializedBytes: input), let app = try? App(request: request)
     else { return }
-    if let commit = GitCommit(request.commit) { require("\(commit)" == request.commit, "a commit keeps its text") }
+    if let provenance = Provenance(request.provenance) {
+        require(ApplicationProvenance(provenance).commit == request.provenance.commit, "a commit keeps its text")
+    }
     // A valid app must round-trip through its protobuf message.
     let copy = try? App(request: ApplicationCreateRequest(app))
     require(copy == app, "an app is the same after a conversion to a message and back")

@@ -109,7 +109,7 @@ extension BackupContext {
         for path in added where !available.contains(path.node) {
             throw StellarError(
                 .notFound,
-                "there is no reachable node \(quoted(path.node)) (see: \(Remedy("cluster", "nodes")))"
+                "there is no reachable node \(quoted(path.node)) (see: \(Remedy("node", "list")))"
             )
         }
         if !added.isEmpty,

@@ -57,7 +57,7 @@ package struct Gateway: Sendable {
         guard let token = request.token, let owner = backend.owner(ofToken: token, inTunnel: request.isInTunnel) else {
             throw RPCError(
                 .unauthenticated,
-                "a valid bearer token is required; create one with: \(Remedy("cluster", "access", "grant", "NAME", "--role", "view", "--token"))"
+                "a valid bearer token is required; create one with: \(Remedy("access", "grant", "NAME", "--role", "view", "--token"))"
             )
         }
         return owner

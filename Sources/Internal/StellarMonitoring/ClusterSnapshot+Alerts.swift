@@ -42,7 +42,7 @@ extension ClusterSnapshot {
                     subject: "cluster",
                     severity: .critical,
                     summary: summary,
-                    hint: "\(Remedy("cluster", "nodes"))"
+                    hint: "\(Remedy("node", "list"))"
                 )
             ]
         }
@@ -53,7 +53,7 @@ extension ClusterSnapshot {
                 subject: $0.name,
                 severity: .critical,
                 summary: "Node \($0.name) \(state).",
-                hint: "\(Remedy("cluster", "nodes"))"
+                hint: "\(Remedy("node", "list"))"
             )
         }
     }
@@ -337,7 +337,7 @@ extension ClusterSnapshot {
                 subject: host,
                 severity: days < 2 ? .critical : .warning,
                 summary: "The certificate of \(host) \(time).",
-                hint: "\(Remedy("proxy", "certs"))"
+                hint: "\(Remedy("proxy", "list", "--certs"))"
             )
         }
     }
@@ -432,7 +432,7 @@ extension Alert {
             summary: role == .node
                 ? "The node \(credential.name) has joined the cluster."
                 : "The admin login \(credential.name) was granted by \(credential.createdBy).",
-            hint: "\(Remedy("cluster", "access", "list"))"
+            hint: "\(Remedy("access", "list"))"
         )
     }
 

@@ -22,7 +22,7 @@ struct AppWriter {
         _ desired: DesiredApp?,
         for command: AppCommand,
         by requester: Requester,
-        from commit: GitCommit? = nil,
+        from provenance: Provenance? = nil,
         after basis: AppVersion?
     ) async throws -> AppRecords? {
         let name = command.app
@@ -36,7 +36,7 @@ struct AppWriter {
                 changes = recordOverrides(in: &next, by: requester, after: previous, records)
             } else {
                 next.requester = requester.name
-                changes = recordState(&next, of: command, from: commit, after: previous, records)
+                changes = recordState(&next, of: command, from: provenance, after: previous, records)
             }
             desired = next
         } else {
@@ -116,7 +116,7 @@ struct AppWriter {
     private func recordState(
         _ next: inout DesiredApp,
         of command: AppCommand,
-        from commit: GitCommit?,
+        from provenance: Provenance?,
         after previous: DesiredApp?,
         _ records: AppRecords?
     ) -> [StoreChange] {
@@ -132,7 +132,7 @@ struct AppWriter {
         let history = AppHistory(of: name, in: context.store)
         let source: Revision.Source =
             switch command {
-            case .deploy: .project(commit)
+            case .deploy: .project(provenance)
             case .rollback(let release): .version(release.id)
             case .restore: .backup
             default: .currentVersion

@@ -160,7 +160,7 @@ package final class OrchestratorContext: Sendable {
         guard reached * 2 <= members.count else { return nil }
         return
             "\(node.id) can reach only \(reached) of \(members.count) nodes. The others get its changes later, "
-            + "and may have made changes of their own (see: \(Remedy("cluster", "nodes")))"
+            + "and may have made changes of their own (see: \(Remedy("node", "list")))"
     }
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }

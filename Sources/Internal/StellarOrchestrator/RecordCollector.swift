@@ -37,12 +37,21 @@ struct RecordCollector {
             try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
             if try await !settleRemovals() { controller.wake() }
-            let expired = files.expired(in: store, now: context.clock.now) + expiredRestorePoints
+            let expired = files.expired(in: store, now: context.clock.now) + expiredRestorePoints + expiredSecrets
             if !expired.isEmpty { try await store.write(expired.map { StoreChange($0, nil) }, durability: .lazy) }
             if files.isWaiting { controller.wake(after: FileCollector.checkInterval) }
             let hasSynced = store.hasSynced
             if try await !collect() || !hasSynced { controller.wake() }
         }
+    }
+
+    private var expiredSecrets: [StoreKey] {
+        let expiry = context.clock.unixSeconds - TrashedVolume.retention.components.seconds
+        let rows = context.store.rows(in: Tables.secretTrash).filter { $0.value.createdAt < expiry }
+        guard !rows.isEmpty else { return [] }
+        // Data is of no use without its passwords, so they stay as long as any of it does.
+        let apps = Set(context.store.trashedVolumes().map(\.item.status.volume.app))
+        return rows.filter { !apps.contains($0.key.parent) }.map(\.entry.key)
     }
 
     private var expiredRestorePoints: [StoreKey] {

@@ -56,6 +56,60 @@ extension GitCommit {
             let isDirty = repository.hasChanges()
         else { return nil }
         commit.isDirty = isDirty
+        // `git log` could run a program to check a signature.
+        let object = String(
+            decoding: repository.output(of: "cat-file commit \(commit.hash) 2>/dev/null") ?? [],
+            as: UTF8.self
+        )
+        let lines = object.split(separator: "\n", omittingEmptySubsequences: false)
+        let author = lines.prefix { !$0.isEmpty }.first { $0.hasPrefix("author ") }?.dropFirst(7).prefix { $0 != "<" }
+            .dropLast()
+        func short(_ text: Substring?) -> String {
+            String(decoding: (text ?? "").utf8.prefix(Provenance.maximumBytes - 3), as: UTF8.self)
+        }
+        commit.author = short(author)
+        commit.subject = short(lines.drop { !$0.isEmpty }.dropFirst().first)
         return commit
     }
+
+    /// How one commit relates to another, as far as a checkout knows.
+    package enum Relation: Sendable, Hashable {
+        /// It contains the other, and adds this many commits.
+        case ahead(Int)
+        /// It lacks this many of the other's commits.
+        case lacks(Int)
+        /// The checkout has its whole history, but not the other commit.
+        case unrelated
+        /// The checkout is shallow, or Git fails.
+        case unknown
+    }
+
+    /// Blocking.
+    ///
+    /// - Parameter directory: An absolute path without links.
+    package func relation(to other: GitCommit, in directory: String) -> Relation {
+        guard hash != other.hash else { return .ahead(0) }
+        guard let repository = GitRepository(containing: Array(directory.utf8)) else { return .unknown }
+        func words(_ arguments: String) -> [Substring]? {
+            repository.output(of: "\(arguments) 2>/dev/null").map {
+                String(decoding: $0, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+            }
+        }
+        let counts = words("rev-list --left-right --count \(other.hash)...\(hash) --")?.compactMap { Int($0) } ?? []
+        if counts.count == 2, counts[0] == 0 { return .ahead(counts[1]) }
+        if counts.count == 2, counts[1] == 0 { return .lacks(counts[0]) }
+        guard words("rev-parse --is-shallow-repository") == ["false"], words("cat-file -e \(hash)") != nil else {
+            return .unknown
+        }
+        return counts.count == 2 ? .lacks(counts[0]) : .unrelated
+    }
+}
+
+/// Whether Git tracks a file. Blocking.
+///
+/// - Parameter path: An absolute path without links.
+package func isTrackedByGit(_ path: String) -> Bool {
+    GitRepository(containing: Array(path.utf8))?.output(
+        of: "ls-files --error-unmatch -- \(path.shellQuoted) 2>/dev/null"
+    ) != nil
 }

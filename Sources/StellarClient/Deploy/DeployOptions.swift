@@ -21,6 +21,8 @@ public struct DeployOptions: Sendable {
     public var builds: Builds?
     /// Builds a compose service that has both `image` and `build` even if its registry has the image.
     public var alwaysBuilds = false
+    /// Another environment of the project, such as `staging`. The deploy uses the images that it is running, and builds nothing.
+    public var promotesFrom: String?
     /// The services whose tags are looked up again, or `all`. The others keep their digests, except in an app file.
     public var pull: Set<String> = []
     /// The services to build and deploy, or none for the whole app.
@@ -55,6 +57,9 @@ public struct DeployOptions: Sendable {
     public var cacheDirectory: String?
     /// Behaves like the original `apps create`, which neither compares the app with its last version nor watches a new one.
     package var isOriginalCreate = false
+
+    /// Whether to repeat the advice that an earlier deploy has given.
+    package var repeatsAdvice = false
 
     /// Creates the default options.
     public init() {}
@@ -113,31 +118,42 @@ struct DeployQuestions: Sendable {
     let progress: ClusterClient.ProgressHandler
     private(set) var risks: [DeployRisk] = []
     private(set) var unanswered: [DeployQuestion] = []
+    private(set) var confirmedCount = 0
+    /// See `Provenance.advice`.
+    var earlierAdvice: [String] = []
+    private(set) var advice: Set<String> = []
 
     func note(_ text: String) async { await progress(.message(text)) }
     func warn(_ text: String) async { await progress(.warning(text)) }
 
-    mutating func confirm(_ found: [DeployRisk]) async throws {
-        risks += found
-        for risk in found where options.acceptedRisks.contains(risk.kind) { await warn(risk.message) }
-        let open = found.filter { !options.acceptedRisks.contains($0.kind) }
+    /// Gives advice, unless the last deploy did.
+    mutating func advise(_ text: String, identity: String? = nil) async {
+        let hash = String(fingerprint(of: identity ?? text).prefix(8))
+        guard advice.count < Provenance.maximumCount, advice.insert(hash).inserted else { return }
+        if options.repeatsAdvice || !earlierAdvice.contains(hash) { await note(text) }
+    }
+
+    /// Collects risks for ``confirmRisks()``.
+    mutating func add(_ found: [DeployRisk]) { risks += found }
+
+    mutating func add(_ kind: DeployRisk.Kind, of subject: String, _ message: String) {
+        risks.append(DeployRisk(kind: kind, subject: subject, message: message))
+    }
+
+    /// The risks that the options do not accept, and that have not been put to the user.
+    var openRisks: [DeployRisk] { risks.dropFirst(confirmedCount).filter { !options.acceptedRisks.contains($0.kind) } }
+
+    /// Asks about all risks at once.
+    mutating func confirmRisks() async throws {
+        let open = openRisks
+        for risk in risks.dropFirst(confirmedCount) where !open.contains(risk) { await warn(risk.message) }
+        confirmedCount = risks.count
         if !open.isEmpty, try await options.prompts?.accepts(open) != true { unanswered += open.map { .risk($0) } }
     }
 
-    mutating func confirm(_ kind: DeployRisk.Kind, of subject: String, _ message: String) async throws {
-        try await confirm([DeployRisk(kind: kind, subject: subject, message: message)])
-    }
-
-    /// Asks if there is a user to ask, and otherwise warns.
-    mutating func confirmIfInteractive(_ risk: DeployRisk) async throws {
-        guard options.prompts == nil else { return try await confirm([risk]) }
-        risks.append(risk)
-        await warn(risk.message)
-    }
-
-    mutating func confirmUpload(of size: UInt64, from source: String) async throws {
+    mutating func addUpload(of size: UInt64, from source: String) {
         guard size >= 1_000_000_000 else { return }
-        try await confirm(.largeUpload, of: source, "this deploy would upload \(HumanSize.format(size)) from \(source)")
+        add(.largeUpload, of: source, "this deploy would upload \(HumanSize.format(size)) from \(source)")
     }
 
     mutating func chooseUntracked(in source: String, situation: String) async throws -> UntrackedFiles {

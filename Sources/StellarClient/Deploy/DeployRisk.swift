@@ -6,15 +6,21 @@ public struct DeployRisk: Sendable, Hashable, Codable {
     public enum Kind: String, Sendable, Codable, CaseIterable {
         /// A service has no running replica for a time.
         case downtime
-        /// The app was deployed from other files or profiles, so these may be the development settings.
-        case otherFiles = "other_files"
+        /// The port of a database, or another well-known private port, opens on the nodes' public addresses.
+        case publicDatabase = "public_database"
+        /// The app loses commits that it is running.
+        case olderCommit = "older_commit"
+        /// Values from an untracked file change, and the last deploy came from another checkout.
+        case variables
+        /// An environment's app is created, or an app without an environment in a project that has some.
+        case newApp = "new_app"
         /// The app is no longer served at a host name, or at one of its paths.
         case removedHost = "removed_host"
         /// A service with data, or every service, is removed.
         case removedService = "removed_service"
         /// Read-only files are removed that only another checkout has.
         case removedFiles = "removed_files"
-        /// An app gains control of its node. For a new app, a deploy without ``DeployOptions/prompts`` only warns.
+        /// An app gains control of its node.
         case newPrivileges = "new_privileges"
         /// A gigabyte or more is uploaded.
         case largeUpload = "large_upload"
@@ -22,6 +28,9 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         case publicPort = "public_port"
         /// A published port closes on nodes where its service cannot run.
         case closedPort = "closed_port"
+
+        /// Whether the app stays exposed after the deploy. A general "yes" does not cover such a risk.
+        public var isLastingExposure: Bool { self == .publicDatabase || self == .newPrivileges }
     }
 
     /// What would happen.
@@ -46,29 +55,11 @@ public struct DeployRisk: Sendable, Hashable, Codable {
 
 // Finds the signs that a deploy uses the wrong files.
 extension DeployRisk {
-    /// The app label that records the files and profiles of a version, as options of `sctl deploy`.
-    static let optionsLabel = "stellar.deploy-options"
-
     /// - Parameter volumes: The volumes that the app has, including those that its images declare.
     static func all(replacing old: App, with spec: AppSpec, volumes: [VolumeID]) -> [Self] {
         var new = spec.app
         new.services += old.services.filter { spec.inactiveServices.contains($0.name) }
         var risks: [Self] = []
-        if let before = old.labels[optionsLabel], let now = new.labels[optionsLabel] {
-            // The profiles follow the files. Leaving one out is harmless, because its services stay.
-            let oldParts = before.split(separator: " --profile ")
-            let newParts = now.split(separator: " --profile ")
-            let addsServices = new.services.contains { old.service(named: $0.name) == nil }
-            if oldParts.first != newParts.first || addsServices && !Set(newParts).isSubset(of: oldParts) {
-                risks.append(
-                    Self(
-                        kind: .otherFiles,
-                        subject: new.name,
-                        message: "\(new.name) was deployed with '\(before)', but this deploy uses '\(now)'"
-                    )
-                )
-            }
-        }
         let lost = lostRoutes(of: old, in: new)
         if !lost.isEmpty {
             risks.append(
@@ -80,6 +71,38 @@ extension DeployRisk {
             )
         }
         return risks + removals(from: old, in: new, volumes: volumes)
+    }
+
+    /// The servers that usually trust whoever can reach them, by their default ports.
+    private static let privatePorts: [UInt16: String] = [
+        1433: "SQL Server", 1521: "Oracle", 2181: "ZooKeeper", 2375: "Docker", 2376: "Docker", 2379: "etcd",
+        3306: "MySQL",
+        4222: "NATS", 5005: "a Java debugger", 5432: "PostgreSQL", 5672: "RabbitMQ", 5678: "a Python debugger",
+        5984: "CouchDB",
+        6379: "Redis", 6432: "PgBouncer", 7687: "Neo4j", 7700: "Meilisearch", 8025: "a mail catcher", 8086: "InfluxDB",
+        8500: "Consul", 9042: "Cassandra", 9092: "Kafka", 9200: "Elasticsearch", 9229: "a Node.js debugger",
+        9300: "Elasticsearch", 11211: "Memcached", 15672: "RabbitMQ", 26257: "CockroachDB", 27017: "MongoDB",
+    ]
+
+    /// The well-known private ports that `new` opens to everyone, and that `old` did not.
+    static func publicDatabases(of new: App, since old: App?) -> [Self] {
+        func open(in service: Service?) -> [(port: Int, containerPort: UInt16)] {
+            (service?.ports ?? []).filter(\.place.mayBePublic).flatMap { port in
+                privatePorts.keys.sorted().compactMap { known in
+                    let offset = Int(known) - Int(port.containerPort)
+                    return (0..<port.ports.count).contains(offset) ? (Int(port.ports.lowerBound) + offset, known) : nil
+                }
+            }
+        }
+        return new.services.flatMap { service in
+            let before = open(in: old?.service(named: service.name))
+            return open(in: service).filter { port in !before.contains { $0 == port } }.map { port, containerPort in
+                let message =
+                    "port \(port) of \(service.name) (usually \(privatePorts[containerPort] ?? "")) would be open to the internet. "
+                    + "Other services do not need that: remove it, or write 127.0.0.1:\(port):\(containerPort)"
+                return Self(kind: .publicDatabase, subject: "\(new.name).\(service.name)", message: message)
+            }
+        }
     }
 
     /// The hosts that the app loses, and the paths that it loses on its other hosts.
@@ -138,6 +161,21 @@ extension DeployRisk {
                         "this deploy would remove \(old.name).\(service.name), which has data in \($0). The data would be kept"
                 )
             }
+        }
+    }
+}
+
+extension PublishedPort.Place {
+    /// An interface is the owner's own choice, such as a VPN.
+    fileprivate var mayBePublic: Bool {
+        switch self {
+        case .everywhere: true
+        case .interface: false
+        case .subnet(let subnet):
+            !["10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"].compactMap {
+                IPv4Subnet($0)
+            }
+            .contains { $0.prefixLength <= subnet.prefixLength && $0.overlaps(subnet) }
         }
     }
 }

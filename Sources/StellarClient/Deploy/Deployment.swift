@@ -18,7 +18,8 @@ public struct Deployment: Sendable {
     private var answers: DeployQuestions
     private var selection: ServiceSelection
     private let statedReplicas: [String]
-    private var commit: GitCommit?
+    private var provenance = Provenance()
+    private var promotion: Promotion?
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
     /// Whether the cluster has checked the request during the preparation.
@@ -45,13 +46,15 @@ public struct Deployment: Sendable {
     // MARK: Preparing
 
     /// Makes the checks that need no cluster.
-    package init(
+    init(
         of spec: AppSpec,
         in project: ComposeProject?,
         client: ClusterClient,
         options: DeployOptions,
+        promotion: Promotion? = nil,
         progress: @escaping ClusterClient.ProgressHandler
     ) throws {
+        self.promotion = promotion
         self.client = client
         self.project = project
         self.spec = spec
@@ -76,10 +79,27 @@ public struct Deployment: Sendable {
             isEnabled: isEnabled
         ).builds
         builds = selection.needed(builds, by: self.spec.app)
+        let foreign = project.foreignEnvFiles
+        try project.checkMounts(excluding: foreign)
+        for (index, build) in builds.enumerated() {
+            let context = build.settings.context
+            builds[index].excludedFiles = foreign.filter { $0.isPath(below: context) }.map {
+                $0.pathParts.dropFirst(context.pathParts.count).joined(separator: "/")
+            }
+        }
         if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
-        commit = project.directory.realPath.flatMap(GitCommit.checkedOut)
-        if !options.isOriginalCreate { self.spec.app.labels[DeployRisk.optionsLabel] = project.recordedOptions }
+        project.document.selection?.record(in: &self.spec.app)
+    }
+
+    /// Makes only the checks that need no cluster. A move from Docker has its own rules for missing files and images.
+    package init(
+        unprepared project: ComposeProject,
+        client: ClusterClient,
+        options: DeployOptions,
+        progress: @escaping ClusterClient.ProgressHandler
+    ) throws {
+        try self.init(of: project.spec, in: project, client: client, options: options, progress: progress)
     }
 
     /// Compares the app and its files with the cluster's, and asks the questions.
@@ -96,7 +116,8 @@ public struct Deployment: Sendable {
         try checkVersion(of: current)
         if let deployed, project?.document.composeName != nil { spec.app.keepHostMounts(of: deployed) }
         selection.apply(to: &spec, over: deployed)
-        if let deployed, !options.isOriginalCreate { try await confirmChanges(since: deployed) }
+        let commit = try await compareProject(with: current)
+        if let deployed, !options.isOriginalCreate { try await findRemovals(since: deployed) }
         if let deployed { try await keepCopiedImages(of: deployed) }
         if var project, hasContent {
             project.app = spec.app
@@ -116,11 +137,72 @@ public struct Deployment: Sendable {
         let imported = try await findImports?(&self) ?? []
         dockerImport?.volumes = imported
         try await compareSeeds(with: deployed, adopting: imported)
-        if let deployed, !options.isOriginalCreate {
-            try await confirmPrivileges(since: deployed)
-        } else if !options.isOriginalCreate {
-            try await confirmPrivilegesOfNewApp()
+        if !options.isOriginalCreate {
+            await summarize(since: deployed, commit: commit)
+            answers.add(DeployRisk.publicDatabases(of: spec.app, since: deployed))
+            try await findPrivileges(since: deployed)
         }
+        // Do not ask about a deploy that the cluster would refuse anyway.
+        if !answers.openRisks.isEmpty, !isChecked {
+            do { _ = try await check() } catch {
+                // A new app file may need another that is about to be deployed too.
+                let mayPassLater = deployed == nil && project?.document.composeName == nil
+                let isDenied =
+                    (error as? RPCError)?.code == .permissionDenied
+                    || (error as? StellarError)?.code == .permissionDenied
+                if isDenied || !mayPassLater { throw error }
+            }
+        }
+        try await answers.confirmRisks()
+    }
+
+    /// Compares the checkout with that of the last deploy, and gives the advice that is new.
+    ///
+    /// - Returns: A line about the commit.
+    private mutating func compareProject(with current: ApplicationApp?) async throws -> String? {
+        let (deployed, old) = (
+            current?.definition.decodedSpec, current.flatMap { Provenance($0.definition.provenance) }
+        )
+        // An app that was made in code or exported must not make the cluster forget which files the app comes from.
+        if project?.document.selection == nil { deployed.flatMap(FileSelection.init)?.record(in: &spec.app) }
+        guard let project else {
+            provenance.checkout = old?.checkout ?? ""
+            provenance.inputs = old?.inputs ?? [:]
+            return nil
+        }
+        answers.earlierAdvice = old?.advice ?? []
+        for (text, identity) in project.advice { await answers.advise(text, identity: identity) }
+        // Docker's images need not come from this checkout.
+        let local = dockerImport == nil ? project.directory.realPath.flatMap(GitCommit.checkedOut) : nil
+        let comparison = ProjectComparison(project, at: promotion.map(\.commit) ?? local, with: old)
+        provenance = comparison.provenance
+        guard !options.isOriginalCreate else { return nil }
+        try project.checkFiles(against: deployed, isSameProject: comparison.knowsRunningCommit)
+        try await project.checkHostDirectories(with: client)
+        if current == nil, dockerImport == nil, let risk = project.creationRisk { answers.add([risk]) }
+        answers.add(try comparison.risks())
+        if let promotion, let tested = promotion.commit, let local, local.hash != tested.hash {
+            // The settings must not go back either.
+            if comparison.commitRisk == nil, let risk = ProjectComparison(project, at: local, with: old).commitRisk {
+                answers.add([risk])
+            }
+            await answers.warn(
+                "\(promotion.source) runs \(tested.abbreviated), but the settings come from this checkout, at \(local.abbreviated)"
+            )
+        }
+        return comparison.commitSummary
+    }
+
+    private func summarize(since deployed: App?, commit: String?) async {
+        let images = builds.map(\.image) + (promotion?.copies.keys.sorted() ?? [])
+        let summary = DeploySummary(
+            old: deployed,
+            new: spec.app,
+            newImages: Set(spec.app.services.filter { images.contains($0.image) }.map(\.name)),
+            inactive: spec.inactiveServices,
+            commit: commit
+        )
+        for line in summary.lines { await answers.note(line) }
     }
 
     /// Finds a conflict before any question is asked. The node checks again when it deploys.
@@ -136,43 +218,28 @@ public struct Deployment: Sendable {
         throw StellarError(.aborted, "\(name) \(state), but this deploy expects \(wanted); \(advice)")
     }
 
-    private mutating func confirmPrivileges(since old: App) async throws {
+    private mutating func findPrivileges(since deployed: App?) async throws {
+        let old = deployed ?? App(name: name, services: [])
         var gained = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: []) }
         // Only the node knows which host directories it allows, and which ports are its own.
-        if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
+        if deployed == nil {
+            let certain = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: $0.mounts.map(\.source)) }
+            // The check can fail because of an app that is about to be deployed too.
+            if gained != certain, let plan = try? await check(), plan.newPrivileges.count >= certain.count {
+                gained = plan.newPrivileges
+            }
+        } else if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
             gained = try await check().newPrivileges
             isChecked = true
         }
-        if !gained.isEmpty { try await answers.confirm([DeployRisk(privileges: gained, of: name)]) }
+        if !gained.isEmpty { answers.add([DeployRisk(privileges: gained, of: name)]) }
     }
 
-    private mutating func confirmPrivilegesOfNewApp() async throws {
-        let empty = App(name: name, services: [])
-        var gained = spec.app.newPrivileges(since: empty) { $0.privileges(allowedMounts: []) }
-        let certain = spec.app.newPrivileges(since: empty) { $0.privileges(allowedMounts: $0.mounts.map(\.source)) }
-        // The node may allow the host directories. The check can fail because of an app that is about to be deployed too.
-        if gained != certain, let plan = try? await check(), plan.newPrivileges.count >= certain.count {
-            gained = plan.newPrivileges
-        }
-        if !gained.isEmpty { try await answers.confirmIfInteractive(DeployRisk(privileges: gained, of: name)) }
-    }
-
-    private mutating func confirmChanges(since old: App) async throws {
-        // An app that was made in code must not make the cluster forget which files the app comes from.
-        let label = DeployRisk.optionsLabel
-        if spec.app.labels[label] == nil { spec.app.labels[label] = old.labels[label] }
+    private mutating func findRemovals(since old: App) async throws {
         spec.app.labels[Placement.dockerNodeLabel] = old.labels[Placement.dockerNodeLabel]
         let removesService = old.services.contains { spec.app.service(named: $0.name) == nil }
         let volumes = removesService ? try await client.volumes(of: name).map(\.id) : []
-        var risks = DeployRisk.all(replacing: old, with: spec, volumes: volumes)
-        if let origin = old.labels[DockerOrigin.directoryLabel] {
-            if let project, origin != fingerprint(of: project.directory) {
-                risks += DockerOrigin.risks(replacing: old, with: spec.app)
-            } else {
-                spec.app.labels[DockerOrigin.directoryLabel] = origin
-            }
-        }
-        try await answers.confirm(risks)
+        answers.add(DeployRisk.all(replacing: old, with: spec, volumes: volumes))
     }
 
     /// Keeps each image that was copied from Docker, until another one is named, built, pushed or pulled.
@@ -219,10 +286,7 @@ public struct Deployment: Sendable {
         let needed = spec.app.services.filter { images[$0.name] == nil }.flatMap { $0.pushedNames(in: name) }
         // One build may be the base of another, so keep all or none.
         if !builds.contains(where: { needed.contains($0.image) }) { builds = [] }
-        // Docker's images need not come from this checkout.
-        commit = nil
         spec.app.labels[Placement.dockerNodeLabel] = node
-        spec.app.labels[DockerOrigin.directoryLabel] = project.map { fingerprint(of: $0.directory) }
     }
 
     /// Continues after Docker's containers have stopped, which may have written to the project's directories until then.
@@ -242,6 +306,7 @@ public struct Deployment: Sendable {
             answers.options.onConflict = .skip
             try await compareSeeds(with: nil, adopting: adopting)
         }
+        try await answers.confirmRisks()
     }
 
     // MARK: Planning
@@ -283,7 +348,8 @@ public struct Deployment: Sendable {
         request.onlyServices = selection.services?.sorted() ?? []
         request.statedReplicas = statedReplicas
         request.startStopped = options.startsStopped
-        request.commit = commit?.description ?? ""
+        request.provenance = ApplicationProvenance(provenance)
+        request.provenance.advice = answers.advice.sorted()
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
@@ -314,6 +380,11 @@ public struct Deployment: Sendable {
                 )
             }
             builds = []
+        }
+        if let promotion {
+            _ = try await check()
+            try await promotion.copyImages(with: client)
+            self.promotion = nil
         }
         if !content.isEmpty { try await client.call { try await content.upload(for: &spec.app, $0, progress: report) } }
         content = ProjectContent()
@@ -358,9 +429,16 @@ public struct Deployment: Sendable {
 }
 
 extension ComposeProject {
-    /// The options of `sctl deploy` that select the project's files. An exported app has those of the version that it came from.
-    package var recordedOptions: String {
-        app.labels[DeployRisk.optionsLabel]
-            ?? document.options.map { $0.contains(where: \.isWhitespace) ? $0.shellQuoted : $0 }.joined(separator: " ")
+    /// What loading has to say about the project, each with a text that identifies it even if lines move.
+    package var advice: [(text: String, identity: String)] {
+        let messages = Dictionary(grouping: document.diagnostics, by: \.severity)
+        // A warning without a key is about this machine's files or variables, and not about the project.
+        let warnings = (messages[.warning] ?? []).filter { !$0.path.isEmpty }.map {
+            ("warning: \($0)", $0.path + $0.message)
+        }
+        let ignored = Set((messages[.ignored] ?? []).map(\.message)).sorted().joined(separator: ", ").nonEmpty
+        let notes =
+            (messages[.note] ?? []).map(\.message) + (ignored.map { ["Ignored, no action needed: \($0)"] } ?? [])
+        return warnings + notes.map { ($0, $0) }
     }
 }

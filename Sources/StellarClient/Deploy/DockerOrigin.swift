@@ -4,29 +4,12 @@ import SwiftProtobuf
 
 /// Keeps later deploys from undoing a move from Docker by accident.
 package enum DockerOrigin {
-    /// The app label that identifies the directory from which the app was moved, until it is deployed from another one.
-    static let directoryLabel = "stellar.moved-from"
-
     /// The name for the copy of the image that a service runs on Docker. It changes with the service's `image`.
     ///
     /// Under its original name, the copy would hide the registry's image, even from `--pull`.
     package static func copiedImage(of service: Service, in app: String) -> String {
         let original = (service.pushedNames(in: app).first ?? "") + (ImageReference(service.image)?.digest ?? "")
         return "\(ImageReference.pushedDomain(of: app))/from-docker/\(service.name):\(fingerprint(of: original))"
-    }
-
-    /// Finds the signs that another checkout has another `.env`, such as one for development.
-    static func risks(replacing old: App, with new: App) -> [DeployRisk] {
-        let names = new.services.flatMap { service in
-            Service.Process.variables(
-                differingBetween: (old.service(named: service.name) ?? service).process.env,
-                and: service.process.env
-            )
-        }
-        guard let list = Set(names).sorted().joined(separator: ", ").nonEmpty else { return [] }
-        let message =
-            "\(old.name) was moved from Docker in another directory, and these variables differ here: \(list). Check your .env"
-        return [DeployRisk(kind: .otherFiles, subject: old.name, message: message)]
     }
 }
 

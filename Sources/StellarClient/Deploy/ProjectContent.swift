@@ -68,15 +68,15 @@ struct ProjectContent: Sendable {
                 try await Self.hasOtherData(mount.volume, of: project, deployed: deployed, api) || isMoving
             {
                 if gainsPrivileges, !isMoving {
-                    try await prompts.confirm(
+                    prompts.add(
                         .newPrivileges,
                         of: mount.volume.source,
                         "the app gains privileges, and the cluster's \(mount.volume.source) may differ from yours"
                     )
                 }
                 project.app.services[index].replaceMount(with: mount.volume)
-                await prompts.note(
-                    "\(mount.volume.source) is stored in the volume \(mount.volume.name), which ties \(service.name) to one node"
+                await prompts.advise(
+                    "\(mount.volume.source) is stored in a volume, so \(service.name) must stay on one node"
                 )
             } else {
                 sources.insert(mount.volume.source)
@@ -103,7 +103,7 @@ struct ProjectContent: Sendable {
                 return room >= 0
             }.joined(separator: ":").nonEmpty
         try await nameImages(in: &project, deployed: gainsPrivileges ? nil : deployed, api, scans: &scans)
-        for (source, files) in pending.values { try await prompts.confirmUpload(of: files.manifest.size, from: source) }
+        for (source, files) in pending.values { prompts.addUpload(of: files.manifest.size, from: source) }
     }
 
     /// Whether the app has a read-only volume for the mount, with files that the project cannot provide.
@@ -170,7 +170,7 @@ struct ProjectContent: Sendable {
         }
         guard !missing.isEmpty else { return }
         let paths = missing.sorted().joined(separator: ", ")
-        try await prompts.confirm(
+        prompts.add(
             .removedFiles,
             of: project.app.name,
             "this deploy would remove files from \(paths) that this checkout lacks. If they are build output or submodules, build or fetch them first"

@@ -204,16 +204,16 @@ struct VolumeSeeds: Sendable {
         }
         seed.plan(.upload, of: selection)
         if seed.isMountedWritable, !base.isWritten, seed.untracked != .never, seed.manifest.size > 0 {
-            await prompts.note("If the app never writes to \(seed.source), add :ro, so that it needs no volume")
+            await prompts.advise("If the app never writes to \(seed.source), add :ro, so that it needs no volume")
         }
-        guard !seed.isNew else { return try await prompts.confirmUpload(of: seed.manifest.size, from: seed.source) }
+        guard !seed.isNew else { return prompts.addUpload(of: seed.manifest.size, from: seed.source) }
         if let old = base.manifest, old.digest == seed.digest {
             let tracksSameFiles = old.entries.map(\.isTracked) == seed.manifest.entries.map(\.isTracked)
             if tracksSameFiles, seed.untracked == base.untracked { seed.action = nil }
             return
         }
         guard let changes = try await send(seed, .compare, api) else { return }
-        try await prompts.confirmUpload(of: changes.size, from: seed.source)
+        prompts.addUpload(of: changes.size, from: seed.source)
         guard changes.conflicts > 0 else {
             guard changes.written > 0 || changes.deleted > 0 else { return }
             return await prompts.note(
@@ -256,7 +256,7 @@ struct VolumeSeeds: Sendable {
             selection = seed.selection(from: base, seed.untracked)
         } else {
             let groups = Dictionary(grouping: selection.skipped) { seed.git?.ignores($0.path) == true }
-            if let ignored = groups[true] { await prompts.note("Skipped local data: \(seed.list(ignored))") }
+            if let ignored = groups[true] { await prompts.advise("Skipped local data: \(seed.list(ignored))") }
             // A text file that was sent before is more likely to be configuration than data.
             let sent = base.manifest?.entriesByPath ?? [:]
             if let edited = groups[true]?.first(where: {
@@ -275,7 +275,7 @@ struct VolumeSeeds: Sendable {
             }
         }
         if let ignored = selection.sentIgnored.nonEmpty {
-            await prompts.note("Including files that Git ignores: \(seed.list(ignored))")
+            await prompts.advise("Including files that Git ignores: \(seed.list(ignored))")
         }
         if let kept = selection.retained.filter({ !$0.isPlaceholder && ($0.isTracked || seed.untracked != .never) })
             .nonEmpty

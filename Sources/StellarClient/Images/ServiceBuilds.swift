@@ -21,6 +21,8 @@ public struct ServiceBuild: Sendable {
     }
     /// The images that the Dockerfile uses, in the form of ``localName``.
     var bases: Set<String> = []
+    /// The files in the context that the builder must not see, as relative paths.
+    public var excludedFiles: [String] = []
     /// The values of the build secrets, by ID.
     public var secrets: [String: [UInt8]]
 

@@ -127,7 +127,7 @@ extension ClusterClient {
     }
 
     private static func noSuchNode(_ name: String) -> StellarError {
-        StellarError(.notFound, "there is no node \(name); see: \(Remedy("cluster", "nodes"))")
+        StellarError(.notFound, "there is no node \(name); see: \(Remedy("node", "list"))")
     }
 
     // MARK: Emptying the node

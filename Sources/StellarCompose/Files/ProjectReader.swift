@@ -20,7 +20,8 @@ package final class ProjectReader: ProjectFiles {
     /// The real paths that may be read, with everything below them.
     private let allowed: Mutex<[String]>
     private let declined = Mutex<Set<String>>([])
-    private let confirm: @Sendable (_ question: String) -> Bool
+    private let pipes: PipeContents?
+    private let confirm: @Sendable (_ path: String, _ question: String) -> Bool
 
     /// Whether the files were downloaded, so that they have no reason to refer to this machine's.
     private let isDownload: Bool
@@ -35,8 +36,10 @@ package final class ProjectReader: ProjectFiles {
         allowing typed: [String] = [],
         standardInput: [UInt8] = [],
         isDownload: Bool = false,
-        confirm: @escaping @Sendable (_ question: String) -> Bool = { _ in false }
+        pipes: PipeContents? = nil,
+        confirm: @escaping @Sendable (_ path: String, _ question: String) -> Bool = { _, _ in false }
     ) {
+        self.pipes = pipes
         self.typed = Set(typed.map { LexicalPath.absolute($0, in: FileManager.default.currentDirectoryPath) })
         allowed = Mutex(typed.compactMap(\.realPath))
         self.standardInput = standardInput
@@ -47,15 +50,27 @@ package final class ProjectReader: ProjectFiles {
     package func enterProject(at directory: String) {
         // With `-f /dev/stdin`, the directory is no project.
         guard let real = directory.realPath, !real.isKernelPath || real.isPath(atOrBelow: "/dev/shm") else { return }
-        let parents = sequence(first: real) { $0 == "/" ? nil : LexicalPath.absolute("..", in: $0) }
-        // Some people keep their home directory in Git. That does not make it part of every project below it.
-        let home = environmentVariable("HOME")?.realPath ?? "/"
-        let repository = parents.first { !home.isPath(atOrBelow: $0) && access("\($0)/.git", F_OK) == 0 }
-        guard home.isPath(atOrBelow: real) else { return allowed.withLock { $0.append(repository ?? real) } }
+        guard Self.home.isPath(atOrBelow: real) else {
+            let top = repository(containing: real) ?? real
+            return allowed.withLock { $0.append(top) }
+        }
         // A compose file in the home directory does not own the directories and hidden files there, such as SSH keys.
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: real)) ?? []
-        let paths = names.filter { !$0.hasPrefix(".") || $0 == ".env" }.map { "\(real)/\($0)" }
+        let paths = names(in: real).filter { !$0.hasPrefix(".") || $0 == ".env" || $0.hasPrefix(".env.") }.map {
+            "\(real)/\($0)"
+        }
         allowed.withLock { $0 += paths.filter { kind(of: $0) == .file } }
+    }
+
+    private static var home: String { environmentVariable("HOME")?.realPath ?? "/" }
+
+    package func repository(containing directory: String) -> String? {
+        // Some people keep their home directory in Git. That does not make it part of every project below it.
+        sequence(first: directory) { $0 == "/" ? nil : LexicalPath.parent(of: $0) }
+            .first { !Self.home.isPath(atOrBelow: $0.realPath ?? $0) && access("\($0)/.git", F_OK) == 0 }
+    }
+
+    package func names(in directory: String) -> [String] {
+        (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
     }
 
     /// Returns the real path of a file or directory, if the project may use it.
@@ -75,9 +90,11 @@ package final class ProjectReader: ProjectFiles {
         guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
         guard !isDownload else { throw Problem(description: "it leads out of the downloaded files, to \(real)") }
         let question = "The project uses \(name ?? real), which is not part of it. Allow it?"
-        guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
+        guard !declined.withLock({ $0.contains(real) }), confirm(real, question) else {
             declined.withLock { _ = $0.insert(real) }
-            throw Problem(description: "it is outside the project; to use it, add --allow-path \(real.shellQuoted)")
+            throw Problem(
+                description: "it is outside the project; to use it, add --allow \("path=\(real)".shellQuoted)"
+            )
         }
         allowed.withLock { $0.append(real) }
         return real
@@ -89,10 +106,11 @@ package final class ProjectReader: ProjectFiles {
         // Opening a named pipe blocks until it has a writer.
         guard kind(of: real) != .other || typed.contains(path) || real.isKernelPath else {
             throw Problem(
-                description: "it is not a regular file; to read it anyway, add --allow-path \(path.shellQuoted)"
+                description: "it is not a regular file; to read it anyway, add --allow \("path=\(path)".shellQuoted)"
             )
         }
-        return try FileBytes.read(real, limit: limit)
+        guard let pipes, kind(of: real) == .other else { return try FileBytes.read(real, limit: limit) }
+        return try pipes.read(real, limit: limit)
     }
 
     package func isSameDirectory(_ path: String, _ other: String) -> Bool {
@@ -123,5 +141,20 @@ package final class ProjectReader: ProjectFiles {
         return names?.allSatisfy { LocalSeed.placeholders.contains(Array($0.utf8)) || LocalNames.isClutter($0.utf8) }
             == true
             ? .emptyDirectory : .directory
+    }
+}
+
+/// Keeps what was read from pipes, such as the shell's `<(…)`, so that a command can load its project more than once.
+package final class PipeContents: Sendable {
+    private let contents = Mutex<[String: [UInt8]]>([:])
+
+    package init() {}
+
+    func read(_ path: String, limit: Int) throws -> [UInt8] {
+        try contents.withLock { contents in
+            let bytes = try contents[path] ?? FileBytes.read(path, limit: limit)
+            contents[path] = bytes
+            return bytes
+        }
     }
 }

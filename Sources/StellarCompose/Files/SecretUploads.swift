@@ -5,6 +5,7 @@ import StellarPlatform
 struct SecretUploads {
     /// The values for the request's `secrets`, by name.
     private(set) var uploads: [String: Data] = [:]
+    private(set) var inputs: [ProjectInput] = []
     private(set) var errors: [Diagnostic] = []
 
     private let directory: String
@@ -36,7 +37,11 @@ struct SecretUploads {
             case let kind = members[0].name.lowercased(), ["file", "environment"].contains(kind)
         else { return false }
         do {
-            uploads[secret.name] = Data(kind == "file" ? try content(ofFile: source) : try value(ofVariable: source))
+            let bytes = kind == "file" ? try content(ofFile: source) : try value(ofVariable: source)
+            uploads[secret.name] = Data(bytes)
+            let (name, file) =
+                kind == "file" ? ("secret \(secret.name)", LexicalPath.absolute(source, in: directory)) : (source, nil)
+            inputs.append(ProjectInput(name: name, value: String(decoding: bytes, as: UTF8.self), file: file))
         } catch {
             errors.append(
                 Diagnostic(.error, "", at: members[0].node.offset, "secret \(secret.name): \(error.description)")

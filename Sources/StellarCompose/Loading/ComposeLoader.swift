@@ -15,6 +15,9 @@ package struct ComposeLoader {
     /// The services whose profiles are enabled too.
     package var services: [String] = []
     package var envFiles: [String] = []
+    package var projectEnvironment: ProjectEnvironment?
+    /// The files that the app was deployed from. They take the place of the default ones.
+    package var remembered: FileSelection?
 
     private let workingDirectory: String
     private let environment: [String: String]
@@ -28,7 +31,7 @@ package struct ComposeLoader {
 
     /// Loads the project. Problems are in its ``ComposeModel/diagnostics``; if a file is unusable, the root is null.
     package func load() -> ComposeModel {
-        let context = LoadContext(files: files, workingDirectory: workingDirectory)
+        let context = makeContext()
         var project = load(context: context)
         context.reportUnsetVariables()
         project.sources = context.sources
@@ -36,18 +39,23 @@ package struct ComposeLoader {
         return project
     }
 
+    private func makeContext() -> LoadContext {
+        LoadContext(files: files, workingDirectory: workingDirectory, environment: projectEnvironment)
+    }
+
     /// Reads only the project's names, and ignores the errors that cannot affect the name of its app.
     package func outline() -> ProjectOutline {
-        var context = LoadContext(files: files, workingDirectory: workingDirectory)
-        let (paths, variables) = locate(context: context)
-        let parsed = paths.compactMap { context.parse($0, for: nil) }
+        var context = makeContext()
+        let found = locate(context: context)
+        let parsed = found.paths.compactMap { context.parse($0, for: nil) }
+        let variables = nameVariables(of: found)
         if (projectName ?? variables["COMPOSE_PROJECT_NAME"])?.isEmpty == false {
             // The name does not depend on the files, so forget their errors.
-            context = LoadContext(files: files, workingDirectory: workingDirectory)
-        } else if paths.isEmpty {
+            context = makeContext()
+        } else if found.paths.isEmpty {
             return ProjectOutline()
         }
-        let directory = directory(of: paths)
+        let directory = directory(of: found.paths)
         let name = name(files: parsed, directory: directory, variables: variables, context: context)
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
             return ProjectOutline(problem: context.sources.locate(error).description)
@@ -56,42 +64,152 @@ package struct ComposeLoader {
             context: context,
             projectDirectory: directory,
             directory: directory,
-            variables: variables
+            variables: found.variables
         )
         .model(of: parsed)
         func keys(of section: String) -> [String] { model[key: section]?.objectMembers?.map(\.name) ?? [] }
         return ProjectOutline(
             app: Name.app(forProject: name),
+            composeName: name,
             services: Normalizer.serviceSections.flatMap(keys),
             volumes: keys(of: "volumes")
         )
     }
 
-    /// Finds the files to merge, and their variables.
-    private func locate(context: LoadContext) -> (paths: [String], variables: [String: String]) {
+    /// The files of a project, as absolute paths.
+    private struct Found {
+        /// The compose files to merge.
+        var paths: [String]
+        /// The files of variables that the user chose, now or in an earlier deploy.
+        var envFiles: [String]
+        var variables: [String: String]
+        /// The development override, if neither `-f` nor an earlier deploy has chosen it.
+        var impliedOverride: String?
+    }
+
+    private func locate(context: LoadContext) -> Found {
         // A .env file can name the compose files, whose directory can have another .env file.
         let firstDirectory = directory(of: paths.map(absolute))
         let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
         for chosen in [firstDirectory] + (paths.isEmpty ? named.map(LexicalPath.parent) : []) {
             files.enterProject(at: chosen)
         }
-        var variables = addingEnvFiles(to: environment, in: firstDirectory, context: context)
-        var paths = composeFiles(variables: variables, context: context)
-        let override = paths.first.flatMap(OverrideFile.path)
-        if let override, !paths.contains(override), files.kind(of: override) != nil { paths.append(override) }
-        if directory(of: paths) != firstDirectory, envFiles.isEmpty {
-            variables = addingEnvFiles(to: variables, in: directory(of: paths), context: context)
+        let home = (paths.map(absolute) + named).first.map { directory(of: [$0]) } ?? defaultDirectory ?? firstDirectory
+        var envFiles = self.envFiles.map(absolute)
+        if envFiles.isEmpty, let paths = remembered?.envFiles.nonEmpty {
+            files.enterProject(at: home)
+            envFiles = recall(paths, of: "--env-file", near: home, context: context)
         }
-        return (paths, variables)
+        var variables = context.variables(environment, addingFiles: envFiles, orDefaultIn: firstDirectory, for: nil)
+        let listed = variables["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
+        // The default file of variables is usually the developer's own.
+        let isChosen =
+            !paths.isEmpty || !named.isEmpty || !listed.isEmpty && (!envFiles.isEmpty || projectEnvironment != nil)
+        var paths: [String]
+        if !isChosen, let earlier = remembered?.files.nonEmpty {
+            files.enterProject(at: home)
+            paths = recall(earlier, of: "-f", near: home, context: context)
+        } else {
+            paths = self.paths.map(absolute).nonEmpty ?? listed.nonEmpty ?? defaultFiles(context: context)
+        }
+        let isImplied =
+            self.paths.isEmpty
+            && remembered?.files.contains { Self.overrideNames.contains($0.pathParts.last ?? "") } != true
+        let implied = paths.first { isImplied && Self.overrideNames.contains($0.pathParts.last ?? "") }
+        if let main = paths.first {
+            let own = projectEnvironment?.composeFiles(beside: main).first { files.kind(of: $0) != nil }
+            let last = OverrideFile.path(for: main)
+            if let own, !paths.contains(own) {
+                paths.insert(own, at: paths.firstIndex { $0 == last } ?? paths.endIndex)
+            }
+            if let last, !paths.contains(last), files.kind(of: last) != nil { paths.append(last) }
+        }
+        if directory(of: paths) != firstDirectory, envFiles.isEmpty {
+            variables = context.variables(variables, addingFiles: [], orDefaultIn: directory(of: paths), for: nil)
+        }
+        return Found(paths: paths, envFiles: envFiles, variables: variables, impliedOverride: implied)
+    }
+
+    /// The absolute paths of the files that an app remembers.
+    ///
+    /// - Parameter home: The directory of the project that the command is run in.
+    private func recall(_ paths: [String], of option: String, near home: String, context: LoadContext) -> [String] {
+        let advice = "To choose the files, add \(option) FILE"
+        return paths.compactMap { path in
+            let found = LexicalPath.absolute(path, in: top(of: home))
+            if path == FileSelection.unknownPath {
+                context.fail(
+                    "the app was deployed with \(option) and a file that it cannot remember, such as one outside the project. \(advice)",
+                    at: nil
+                )
+            } else if files.kind(of: found) == nil {
+                context.failForMissingFile(
+                    "the app was deployed with \(path), which this checkout lacks. \(advice)",
+                    at: nil
+                )
+            } else if option == "-f", path == paths.first, !found.isPath(below: home) {
+                context.fail(
+                    "the app was deployed from \(path), which is another project. To deploy this one beside it, add -p NAME",
+                    at: nil
+                )
+            } else {
+                return found
+            }
+            return nil
+        }
+    }
+
+    /// The directory that remembered paths start at.
+    private func top(of directory: String) -> String { files.repository(containing: directory) ?? directory }
+
+    /// The variables that the project's name can use. An environment takes only this from `.env`.
+    private func nameVariables(of found: Found) -> [String: String] {
+        guard projectEnvironment != nil else { return found.variables }
+        return [directory(of: paths.map(absolute)), directory(of: found.paths)].reduce(found.variables) {
+            LoadContext(files: files, workingDirectory: workingDirectory)
+                .variables($0, addingFiles: [], orDefaultIn: $1, for: nil)
+        }
     }
 
     private func load(context: LoadContext) -> ComposeModel {
-        var (paths, variables) = locate(context: context)
+        let found = locate(context: context)
+        var (paths, variables) = (found.paths, found.variables)
         var project = ComposeModel(name: "", directory: directory(of: paths), root: JSONNode(.null))
+        guard !context.diagnostics.contains(where: { $0.severity == .error && $0.offset == nil }) else {
+            return project
+        }
         let parsed = paths.compactMap { context.parse($0, for: nil) }
         guard !paths.isEmpty, parsed.count == paths.count else { return project }
+        describe(found, in: &project, context: context)
+        if let environment = projectEnvironment, let path = found.envFiles.first(where: environment.isForeign) {
+            context.fail(
+                "the environment \(environment) never reads \(context.displayName(of: path)); leave out --env-file",
+                at: nil
+            )
+            return project
+        }
+        if let environment = projectEnvironment, found.envFiles.isEmpty, !project.environments.contains(environment) {
+            let own =
+                environment.composeFiles(beside: paths[0]).prefix(1).map(context.displayName) + [
+                    context.path(replacing: ".env")
+                ]
+            let others = project.environments.map(\.name).joined(separator: ", ").nonEmpty.map { "Use one of: \($0). " }
+            let problem =
+                remembered == nil
+                ? "this project has no environment \(environment). \(others ?? "")To add it, create"
+                : "the app is the environment \(environment) of a project. If this is another one, add -p NAME. Otherwise copy"
+            context.fail("\(problem) \(own.joined(separator: " or "))", at: nil)
+            return project
+        }
 
-        project.name = name(files: parsed, directory: project.directory, variables: variables, context: context)
+        project.name = name(
+            files: parsed,
+            directory: project.directory,
+            variables: nameVariables(of: found),
+            context: context
+        )
+        // The name is not one of the app's settings.
+        context.inputs = []
         variables["COMPOSE_PROJECT_NAME"] = project.name
         project.environment = variables
         let reader = ModelReader(
@@ -107,7 +225,6 @@ package struct ComposeLoader {
             variables: variables,
             profiles: Set(profiles.isEmpty ? listed : profiles)
         )
-        project.options = options(files: paths, profiles: resolver.profiles, in: project.directory)
         let override = OverrideFile.path(for: paths[0])
         project.overrideFile = override.map(context.displayName)
         let merged = OverrideFile.finish(
@@ -120,18 +237,36 @@ package struct ComposeLoader {
         project.inactiveServices = resolver.inactiveServices(of: merged)
         let root = resolver.resolve(merged)
         if context.isUsable { project.root = root }
+        project.inputs = context.inputs.filter { !$0.name.hasPrefix("COMPOSE_") }
+        project.variableFiles = context.variableFiles
         return project
     }
 
-    private func options(files: [String], profiles: Set<String>, in directory: String) -> [String] {
-        // A path outside the project, such as that of a temporary file, differs from one machine to the next.
+    /// Records which files the project is loaded from.
+    private func describe(_ found: Found, in project: inout ComposeModel, context: LoadContext) {
+        // Without Git, a compose file in a subdirectory still belongs to the project that the command is run in.
+        let home = defaultDirectory.flatMap { project.directory.isPath(below: $0) && paths.isEmpty ? $0 : nil }
+        let top = top(of: home ?? project.directory)
         func short(_ path: String) -> String {
-            path.hasPrefix(directory + "/")
-                ? String(path.dropFirst(directory.count + 1)) : String(path.split(separator: "/").last ?? "")
+            path.isPath(below: top)
+                ? String(LexicalPath.relative(path, to: top).dropFirst(2)) : FileSelection.unknownPath
         }
-        let variables = envFiles.map(absolute) == [directory + "/.env"] ? [] : envFiles
-        return files.flatMap { ["-f", short($0)] } + variables.flatMap { ["--env-file", short(absolute($0))] }
-            + profiles.sorted().flatMap { ["--profile", $0] }
+        let standard = context.defaultEnvFile(in: project.directory)
+        // /dev/null only turns the default file off.
+        let envFiles = found.envFiles == [standard] ? [] : found.envFiles.filter { $0 != "/dev/null" }
+        project.selection = FileSelection(
+            environment: projectEnvironment,
+            files: found.paths.map(short),
+            envFiles: envFiles.map(short)
+        )
+        let variableFiles = found.envFiles.nonEmpty ?? [standard].compactMap(\.self)
+        project.fileNames = (found.paths + variableFiles).map(context.displayName)
+        if variableFiles.isEmpty { project.missingEnvFile = context.path(replacing: ".env") }
+        project.impliedOverride = found.impliedOverride.map { override in
+            let chosen = found.paths.filter { $0 != OverrideFile.path(for: found.paths[0]) }
+            return (context.displayName(of: override), chosen.map(context.displayName))
+        }
+        project.environments = ProjectEnvironment.all(beside: found.paths[0], among: files.names(in: project.directory))
     }
 
     private func absolute(_ path: String) -> String {
@@ -142,23 +277,24 @@ package struct ComposeLoader {
         paths.first { $0 != "-" }.map(LexicalPath.parent) ?? workingDirectory
     }
 
-    private func addingEnvFiles(
-        to variables: [String: String],
-        in directory: String,
-        context: LoadContext
-    ) -> [String: String] {
-        let paths = envFiles.map { LexicalPath.absolute($0, in: workingDirectory) }
-        return context.variables(variables, addingFiles: paths, orDefaultIn: directory, for: nil)
+    /// The working directory or its nearest parent that has one of the default files.
+    private var defaultDirectory: String? {
+        sequence(first: LexicalPath.absolute(".", in: workingDirectory)) {
+            $0 == "/" ? nil : LexicalPath.parent(of: $0)
+        }
+        .first { directory in
+            Self.defaultNames.contains { files.kind(of: LexicalPath.absolute($0, in: directory)) != nil }
+        }
     }
 
-    /// The absolute paths of the files to merge.
-    private func composeFiles(variables: [String: String], context: LoadContext) -> [String] {
-        if !paths.isEmpty { return paths.map(absolute) }
-        let listed = variables["COMPOSE_FILE", default: ""].split(separator: ":")
-        if !listed.isEmpty { return listed.map { absolute(String($0)) } }
-
-        var directory = LexicalPath.absolute(".", in: workingDirectory)
-        func find(_ names: [String]) -> String? {
+    /// The absolute paths of the files that Compose merges by default. An environment leaves out the development override.
+    private func defaultFiles(context: LoadContext) -> [String] {
+        guard let directory = defaultDirectory else {
+            context.fail("there is no compose.yaml in this directory or its parents; name a file with -f", at: nil)
+            return []
+        }
+        files.enterProject(at: directory)
+        return [Self.defaultNames, projectEnvironment == nil ? Self.overrideNames : []].compactMap { names in
             let found = names.map { LexicalPath.absolute($0, in: directory) }.filter { files.kind(of: $0) != nil }
             if found.count > 1 {
                 let shown = found.map(context.displayName)
@@ -166,19 +302,19 @@ package struct ComposeLoader {
             }
             return found.first
         }
-        while true {
-            if let main = find(Self.defaultNames) {
-                files.enterProject(at: directory)
-                return [main, find(Self.overrideNames)].compactMap { $0 }
-            }
-            guard directory != "/" else { break }
-            directory = LexicalPath.parent(of: directory)
-        }
-        context.fail("there is no compose.yaml in this directory or its parents; name a file with -f", at: nil)
-        return []
     }
 
     private func name(
+        files: [ParsedFile],
+        directory: String,
+        variables: [String: String],
+        context: LoadContext
+    ) -> String {
+        let base = baseName(files: files, directory: directory, variables: variables, context: context)
+        return projectEnvironment?.project(for: base) ?? base
+    }
+
+    private func baseName(
         files: [ParsedFile],
         directory: String,
         variables: [String: String],

@@ -17,8 +17,19 @@ package struct ComposeModel: Sendable {
     var declaredServices = JSONNode(.null)
     /// The variables for interpolation: those of the process, over those of `.env` or the `--env-file` options.
     package var environment: [String: String] = [:]
-    /// The command-line options that select the same files and profiles, with paths relative to ``directory``.
-    package var options: [String] = []
+    /// What the app remembers of its files.
+    package var selection = FileSelection()
+    /// The compose files and the files of variables, as the user would type them.
+    package var fileNames: [String] = []
+    /// The development override, if it was merged only because it exists, and the values of `-f` that merge it too.
+    package var impliedOverride: (name: String, files: [String])?
+    /// The environments that the project has files for.
+    package var environments: [ProjectEnvironment] = []
+    package var inputs: [ProjectInput] = []
+    /// The file that each of the variables in ``environment`` comes from, if any.
+    var variableFiles: [String: String] = [:]
+    /// The default file of variables, if it is wanted but does not exist.
+    package var missingEnvFile: String?
     /// The services that are left out of ``root``, because none of their profiles is enabled.
     package var inactiveServices: [String] = []
     /// The path of the ``OverrideFile`` as the user would type it, whether or not the file exists.
@@ -83,6 +94,10 @@ package protocol ProjectFiles: Sendable {
     /// Announces a directory that the user chose as the project's. One that a file chose, with `COMPOSE_FILE`, is not announced.
     func enterProject(at directory: String)
     func isSameDirectory(_ path: String, _ other: String) -> Bool
+    /// The names of the entries in a directory.
+    func names(in directory: String) -> [String]
+    /// The top of the Git repository that contains a directory, if any.
+    func repository(containing directory: String) -> String?
     /// Whether a file or directory is too large for an app's `files`.
     func exceedsUploadLimit(_ path: String) -> Bool
 }
@@ -91,6 +106,8 @@ extension ProjectFiles {
     package func enterProject(at directory: String) {}
     package func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
     package func exceedsUploadLimit(_ path: String) -> Bool { false }
+    package func names(in directory: String) -> [String] { [] }
+    package func repository(containing directory: String) -> String? { nil }
 }
 
 package enum ProjectFileKind: Sendable {

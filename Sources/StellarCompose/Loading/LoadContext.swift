@@ -27,6 +27,10 @@ final class LoadContext {
 
     let files: any ProjectFiles
     private let workingDirectory: String
+    let environment: ProjectEnvironment?
+    /// The file that each variable for interpolation comes from, if any.
+    private(set) var variableFiles: [String: String] = [:]
+    var inputs: Set<ProjectInput> = []
     private(set) var sources = SourceMap()
     private(set) var diagnostics: [Diagnostic] = []
     private var counts: [Diagnostic.Severity: Int] = [:]
@@ -38,7 +42,8 @@ final class LoadContext {
     /// False once the project has exceeded its size limit.
     var isUsable: Bool { remainingSize >= 0 }
 
-    init(files: any ProjectFiles, workingDirectory: String) {
+    init(files: any ProjectFiles, workingDirectory: String, environment: ProjectEnvironment? = nil) {
+        self.environment = environment
         self.files = files
         self.workingDirectory = workingDirectory
     }
@@ -47,6 +52,12 @@ final class LoadContext {
 
     func fail(_ message: String, at place: Located?) {
         report(Diagnostic(.error, place?.path ?? "", at: place?.node.offset, message))
+    }
+
+    func failForMissingFile(_ message: String, at place: Located?) {
+        var diagnostic = Diagnostic(.error, place?.path ?? "", at: place?.node.offset, message)
+        diagnostic.isAboutMissingFile = true
+        report(diagnostic)
     }
 
     func warn(_ message: String, at place: Located?) {
@@ -79,10 +90,11 @@ final class LoadContext {
     func reportUnsetVariables() {
         guard let offset = unsetVariables.values.min() else { return }
         let names = unsetVariables.keys.sorted().joined(separator: ", ")
+        let file = path(replacing: ".env")
         let message =
             unsetVariables.count == 1
-            ? "the variable \(names) is not set, so it is empty; set it in .env, or write $$ for a literal $"
-            : "the variables \(names) are not set, so they are empty; set them in .env, or write $$ for a literal $"
+            ? "the variable \(names) is not set, so it is empty; set it in \(file), or write $$ for a literal $"
+            : "the variables \(names) are not set, so they are empty; set them in \(file), or write $$ for a literal $"
         diagnostics.append(Diagnostic(.warning, "", at: offset, message))
     }
 
@@ -107,6 +119,16 @@ final class LoadContext {
         return relative.count < path.count ? relative : path
     }
 
+    /// The path to read for one that the project names. An environment never reads a `.env`.
+    func path(replacing path: String) -> String { environment?.path(replacing: path) ?? path }
+
+    /// The file that has a directory's variables by default; nil if it does not exist.
+    func defaultEnvFile(in directory: String) -> String? {
+        let path = LexicalPath.absolute(path(replacing: ".env"), in: directory)
+        // A directory named .env is usually a Python environment.
+        return [.file, .other].contains(files.kind(of: path)) ? path : nil
+    }
+
     /// Reads a file that `place` refers to, and returns its bytes with the offset of the first one.
     func read(_ path: String, for place: Located?) -> (bytes: [UInt8], start: Int)? {
         guard charge(4096, at: place?.node.offset) else { return nil }
@@ -115,7 +137,10 @@ final class LoadContext {
             guard charge(bytes.count, at: place?.node.offset) else { return nil }
             return (bytes, sources.add(displayName(of: path), bytes))
         } catch {
-            fail("cannot read \(displayName(of: path)): \(error)", at: place)
+            (files.kind(of: path) == nil ? failForMissingFile : fail)(
+                "cannot read \(displayName(of: path)): \(error)",
+                place
+            )
             return nil
         }
     }
@@ -161,17 +186,21 @@ final class LoadContext {
         orDefaultIn directory: String,
         for place: Located?
     ) -> [String: String] {
-        // A directory named .env is usually a Python environment.
-        let defaults = [LexicalPath.absolute(".env", in: directory)].filter {
-            [.file, .other].contains(files.kind(of: $0))
-        }
+        let defaults = defaultEnvFile(in: directory).map { [$0] } ?? []
         var added: [String: String] = [:]
         for path in paths.isEmpty ? defaults : paths {
             for member in EnvFile.read(path, for: place, context: self, lookup: { variables[$0] }, earlier: added) {
                 added[member.name] = member.node.scalarText
+                if variables[member.name] == nil { variableFiles[member.name] = path }
             }
         }
         return variables.merging(added) { first, _ in first }
+    }
+
+    /// Looks up a variable, and records that the project uses it.
+    func use(_ name: String, from variables: [String: String]) -> String? {
+        inputs.insert(ProjectInput(name: name, value: variables[name], file: variableFiles[name]))
+        return variables[name]
     }
 
     /// Substitutes variables in all strings under a node, but not in keys. Strings with errors are left out.
@@ -179,7 +208,8 @@ final class LoadContext {
         switch place.node.value {
         case .object: place.mapMembers { interpolate($1, variables: variables) }
         case .array: place.mapItems { interpolate($0, variables: variables) }
-        case .string(let text): expand(text, at: place) { variables[$0] }.map { place.node.with(.string($0)) }
+        case .string(let text):
+            expand(text, at: place) { use($0, from: variables) }.map { place.node.with(.string($0)) }
         default: place.node
         }
     }

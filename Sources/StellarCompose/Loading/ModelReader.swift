@@ -75,7 +75,7 @@ struct ModelReader {
             return nil
         }
         reader.directory = entry["project_directory"].flatMap(localPath) ?? LexicalPath.parent(of: first)
-        let envFiles = entry["env_file"]?.items.compactMap(localPath) ?? []
+        let envFiles = entry["env_file"]?.items.compactMap(localPath).map(context.path) ?? []
         reader.variables = context.variables(
             variables,
             addingFiles: envFiles,

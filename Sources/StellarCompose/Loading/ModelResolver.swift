@@ -24,7 +24,8 @@ struct ModelResolver {
         }
         for name in unknown.sorted() { context.warn("no service has the profile \(quoted(name))", at: nil) }
         return Located(model, path: "").mapMembers { section, entries in
-            if section == "configs" { return entries.mapMembers { config($1) } }
+            if section == "configs" { return entries.mapMembers { config($1).map { withOwnEnvFile($0, at: "file") } } }
+            if section == "secrets" { return entries.mapMembers { withOwnEnvFile($1.node, at: "file") } }
             guard Normalizer.serviceSections.contains(section) else { return entries.node }
             return entries.mapMembers { isEnabled($1.node) ? service($1, isActive: isActive) : nil }
         }
@@ -41,15 +42,28 @@ struct ModelResolver {
         return own.isEmpty || profiles.contains("*") || own.contains(where: profiles.contains)
     }
 
+    /// Makes a mount, a config or a secret of `.env` use the environment's file.
+    private func withOwnEnvFile(_ entry: JSONNode, at key: String) -> JSONNode {
+        guard let path = entry[key: key]?.scalarText, !path.isAbsolutePath, context.path(replacing: path) != path,
+            context.files.kind(of: LexicalPath.absolute(path, in: directory)) != .directory
+        else { return entry }
+        var entry = entry
+        entry[key: key]?.value = .string(context.path(replacing: path))
+        return entry
+    }
+
     private func config(_ place: Located) -> JSONNode? {
         guard let source = place["environment"] else { return place.node }
         var config = place.node
         config[key: "environment"] = nil
         guard let name = context.text(of: source) else { return config }
-        if let value = variables[name], context.charge(value.utf8.count, at: source.node.offset) {
+        if let value = context.use(name, from: variables), context.charge(value.utf8.count, at: source.node.offset) {
             config[key: "content"] = source.node.with(.string(value))
         } else {
-            context.fail("the variable \(quoted(name)) is not set; set it in .env or in the environment", at: source)
+            context.fail(
+                "the variable \(quoted(name)) is not set; set it in \(context.path(replacing: ".env"))",
+                at: source
+            )
         }
         return config
     }
@@ -60,8 +74,13 @@ struct ModelResolver {
         for key in ["command", "entrypoint"] where service[key: key]?.value == .null { service[key: key] = nil }
         service[key: "build"]?.setDefault(.string("./"), forKey: "context")
         service[key: "build"]?[key: "args"] = place["build"]?["args"]?.mapMembers { name, argument in
-            guard argument.node.value == .null, let value = variables[name] else { return argument.node }
+            guard argument.node.value == .null, let value = context.use(name, from: variables) else {
+                return argument.node
+            }
             return argument.node.with(.string(value))
+        }
+        if context.environment != nil {
+            service[key: "volumes"] = place["volumes"]?.mapItems { withOwnEnvFile($0.node, at: "source") }
         }
         service[key: "pre_start"] = place["pre_start"]?.mapItems(withEnvironment)
         service[key: "depends_on"] = dependencies(of: place, isActive: isActive)
@@ -74,7 +93,7 @@ struct ModelResolver {
         var own = place.node[key: "environment"]?.objectMembers ?? []
         var ownValues: [String: String] = [:]
         for index in own.indices {
-            if own[index].node.value == .null, let value = variables[own[index].name] {
+            if own[index].node.value == .null, let value = context.use(own[index].name, from: variables) {
                 own[index].node.value = .string(value)
             }
             ownValues[own[index].name] = own[index].node.scalarText
@@ -82,7 +101,9 @@ struct ModelResolver {
         var members: [JSONNode.Member] = []
         var earlier: [String: String] = [:]
         for entry in place["env_file"]?.items ?? [] {
-            let path = LexicalPath.absolute(entry.node[key: "path"]?.scalarText ?? "", in: directory)
+            let path = context.path(
+                replacing: LexicalPath.absolute(entry.node[key: "path"]?.scalarText ?? "", in: directory)
+            )
             if Self.isOptional(entry.node), context.files.kind(of: path) == nil { continue }
             let added = EnvFile.read(
                 path,
@@ -92,7 +113,13 @@ struct ModelResolver {
                 lookup: { variables[$0] ?? ownValues[$0] },
                 earlier: earlier
             )
-            for member in added { earlier[member.name] = member.node.scalarText }
+            for member in added {
+                earlier[member.name] = member.node.scalarText
+                guard !own.contains(where: { $0.name == member.name }) else { continue }
+                context.inputs.insert(
+                    ProjectInput(name: member.name, value: member.node.scalarText, file: path, isOfService: true)
+                )
+            }
             members += added
         }
         // A name that is unset in `environment` hides the value from a file.

@@ -143,7 +143,7 @@ package struct ComposeKey: Sendable {
             as: elsewhere,
             "marks a server, which is updated without a gap; other services can reach all ports anyway"
         ),
-        ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
+        ComposeKey("x-stellar", as: elsewhere, "the fields of the [app file](AppFile.md) that Compose has no key for"),
 
         ComposeKey("cpu_count", "cpu_percent", as: .ignored, "Docker applies them only on Windows"),
         ComposeKey("attach", "develop", "exclude_from_hc", "isolation", as: .ignored),

@@ -292,7 +292,7 @@ extension ServiceTranslator {
         if project.volumeSources[name] == nil {
             if kind != project.files.kind(of: path) { missingFile(source, as: mount, isShared: isShared) }
             diagnostics.note(
-                "\(source) is stored in the volume \(name), which ties \(services.joined(separator: services.count > 2 ? ", " : " and ")) to one node"
+                "\(source) is stored in a volume named \(quoted(name)), so \(services.joined(separator: services.count > 2 ? ", " : " and ")) must stay on one node"
             )
         }
         let extra = mount.with([

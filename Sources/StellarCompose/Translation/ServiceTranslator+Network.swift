@@ -2,8 +2,6 @@ import StellarCore
 
 // Names, ports and networks.
 extension ServiceTranslator {
-    /// The ports of PostgreSQL, MySQL, Redis, MongoDB, Memcached and Elasticsearch.
-    private static let databasePorts = ["5432", "3306", "6379", "27017", "11211", "9200"]
     /// The longest chain of `network_mode` references to follow. Real files have one or two, and a cycle must end.
     private static let maximumNetworkReferences = 4
 
@@ -170,10 +168,6 @@ extension ServiceTranslator {
                 continue
             }
             let address = Self.addressPrefix(of: port, among: value.items)
-            if ["", "0.0.0.0:"].contains(address), Self.databasePorts.contains(target) {
-                let advice = "Other services do not need that; remove it, or write 127.0.0.1:\(published):\(target)"
-                diagnostics.warn(port, "port \(published) opens a database on all addresses of its nodes. \(advice)")
-            }
             // For a single container port, Docker picks one host port from a range.
             let chosen = target.contains("-") ? published[...] : published.prefix { $0 != "-" }
             let text = "\(address)\(chosen):\(target)"

@@ -62,10 +62,42 @@ struct ServiceTranslator {
             output.set("stop_grace_period", to: service.with(Self.stopGracePeriod))
         }
         simplify()
-        if let native = service["x-stellar"] { output.merge(native.node) }
+        if let native = service["x-stellar"] { addNativeSettings(native) }
         checkUpdateOrder()
         if !isJob { lifeCycleDefaults() }
         return output
+    }
+
+    /// The fields of the app file that a Compose key sets, with that key.
+    private static let composeKeys: [String: String] =
+        Dictionary(
+            uniqueKeysWithValues: [
+                "image", "pull_policy", "runtime", "labels", "volumes", "ports", "networks", "pid", "ipc", "restart",
+                "read_only",
+                "privileged", "stop_grace_period", "stop_signal", "hostname", "extra_hosts", "ulimits", "sysctls",
+                "shm_size",
+                "logging", "init", "devices", "depends_on", "pre_start", "tty", "stdin_open", "dns", "dns_search",
+                "group_add",
+                "secrets", "build",
+            ].map { ($0, $0) }
+        ).merging([
+            "name": "the service's own key", "process": "command, entrypoint, environment, user or working_dir",
+            "network": "network_mode", "mounts": "volumes or tmpfs", "mode": "deploy.mode",
+            "replicas": "deploy.replicas",
+            "resources": "deploy.resources.limits", "reservations": "deploy.resources.reservations",
+            "capabilities": "cap_add or cap_drop", "files": "configs", "no_new_privileges": "security_opt",
+            "aliases": "networks.NAME.aliases", "secret_versions": "secrets",
+        ]) { first, _ in first }
+
+    /// Each setting has one spelling, so `x-stellar` takes only what Compose cannot say.
+    private mutating func addNativeSettings(_ native: ComposeValue) {
+        var node = native.node
+        for entry in native.entries {
+            guard let key = Self.composeKeys[entry.key.lowercased()] else { continue }
+            diagnostics.refuse(entry, "is not for x-stellar, because Compose has a key for it; use \(key)")
+            node[key: entry.key] = nil
+        }
+        output.merge(node)
     }
 
     // MARK: The process

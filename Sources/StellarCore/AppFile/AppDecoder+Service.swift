@@ -184,7 +184,7 @@ extension AppDecoder {
             reader.report(
                 path,
                 at: offset,
-                "invalid node name \(quoted(text)); run \(Remedy("cluster", "nodes")) to list the nodes"
+                "invalid node name \(quoted(text)); run \(Remedy("node", "list")) to list the nodes"
             )
         }
         return !bad

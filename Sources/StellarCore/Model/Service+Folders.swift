@@ -5,6 +5,9 @@ extension Service {
     /// The host paths that the service bind-mounts with write access, and in which it can therefore store data.
     public var writableFolders: Set<String> { Set(mounts.filter { $0.pinsReplica && !$0.isReadOnly }.map(\.source)) }
 
+    /// The ``writableFolders`` that are not part of the system, such as a socket in `/run`.
+    package var dataFolders: Set<String> { Set(mounts.filter { $0.holdsData && !$0.isReadOnly }.map(\.source)) }
+
     /// Whether the service stores data on its nodes, in volumes or in ``writableFolders``.
     public var hasDataOnNodes: Bool { !volumes.isEmpty || !writableFolders.isEmpty }
 

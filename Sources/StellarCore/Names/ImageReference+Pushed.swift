@@ -16,6 +16,13 @@ extension ImageReference {
     /// The only app that may use this image; nil if any app may.
     package var owner: String? { Self.owner(ofDomain: domain) }
 
+    /// An image's name as its user writes it: without Docker Hub's prefix, the cluster's domain, or a digest beside a tag.
+    package static func shown(_ image: String) -> String {
+        guard let name = ImageReference(image)?.unpinned else { return String(image.prefix { $0 != "@" }) }
+        guard name.isPushed || name.domain == defaultDomain else { return name.description }
+        return String(name.description.dropFirst(name.domain.count + 1).trimmingPrefix("library/"))
+    }
+
     /// The name without a tag or digest.
     package var repository: String { "\(domain)/\(path)" }
 

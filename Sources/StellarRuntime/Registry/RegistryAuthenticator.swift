@@ -101,7 +101,7 @@ actor RegistryAuthenticator {
             return "the password was not sent because \(registry) uses HTTPS and redirected to \(host), which does not"
         }
         let found = found[host] ?? Found()
-        let advice = "run \(Remedy("registry", "login", loginName(for: host) ?? host))"
+        let advice = "run \(Remedy("images", "login", loginName(for: host) ?? host))"
         if found.credentials != .none { return "it rejected the credentials from \(found.giver); \(advice)" }
         if !found.failures.isEmpty { return (found.failures + [advice]).joined(separator: "; ") }
         let places = lookedIn + found.empty.map { "'\($0)'" }
@@ -127,7 +127,7 @@ actor RegistryAuthenticator {
         if let known = found[host] { return known.credentials }
         var found = Found(
             credentials: logins[loginName(for: host) ?? host] ?? .none,
-            giver: "\(Remedy("registry", "login"))"
+            giver: "\(Remedy("images", "login"))"
         )
         search: for config in configs where found.credentials == .none {
             for source in try config.sources(for: host) {

@@ -68,7 +68,7 @@ struct ClientExampleProgramTests {
         #expect(conflict?.code == .aborted)
         try await expectEqual(
             client.definition(of: "shop").app.labels,
-            ["team": "a", "stellar.deploy-options": "-f compose.yaml"]
+            ["team": "a", "stellar.files": "-f compose.yaml"]
         )
 
         app.services[0].mounts = [Mount(source: "/etc", destination: "/host", options: ["ro"])]

@@ -136,12 +136,12 @@ struct CompatibilityTests {
             }
 
             // A saved login, which may do less or have expired, is used only if it is named.
-            let login = try await first.sctl("cluster", "access", "grant", "eve", "--role", "view")
+            let login = try await first.sctl("access", "grant", "eve", "--role", "view")
             try await requireStatus(second.asUser("sctl login --name eve \(second.file("eve", login))"), 0)
             for node in [first, second] {
-                try await expectStatus(second.asUser("sctl --addr \(node.address) cluster token create"), 0)
+                try await expectStatus(second.asUser("sctl --addr \(node.address) cluster token"), 0)
             }
-            try await expectStatus(second.asUser("sctl --context eve cluster token create"), 8)
+            try await expectStatus(second.asUser("sctl --context eve cluster token"), 8)
         }
     }
 

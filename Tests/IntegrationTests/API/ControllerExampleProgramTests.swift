@@ -13,7 +13,7 @@ struct ControllerExampleProgramTests {
             try await cluster.form()
             let (first, node) = (cluster.nodes[0], cluster.nodes[1])
             // The programs must learn the other addresses themselves.
-            let granted = try await first.sctl("cluster", "access", "grant", "bot", "--role", "admin").split(
+            let granted = try await first.sctl("access", "grant", "bot", "--role", "admin").split(
                 separator: "\n"
             )
             let lines = granted.filter { !$0.hasPrefix("address: ") || $0.contains("\(first.address):") }
@@ -58,9 +58,7 @@ struct ControllerExampleProgramTests {
 
             try await node.inProject("sed -i 's/exit 1; printf one/printf two/' compose.yaml; \(Self.commit)")
             try await eventually("the fix is deployed") { try count("deployed ", in: bot) == 2 }
-            try await expectValue(
-                node.inProject("cp compose.yaml compose.dev.yaml; ! sctl deploy -f compose.dev.yaml 2>&1")
-            ) { $0.contains("was deployed with") }
+            try await expectValue(node.sctl("apps", "inspect", "site", "-o", "json")) { $0.contains("-f compose.yaml") }
             try await expectEqual(node.inProject("get page; A=! sctl deploy; get page"), "twotwo!")
             try await eventually("the drift is reported") {
                 try count("drift: a deploy would set process", in: bot) > 0
@@ -95,7 +93,7 @@ struct ControllerExampleProgramTests {
                     "echo '{services: {web: {image: \(settings)}}, volumes: {old: {external: true}}}' >compose.yaml"
                 )
                 for flag in ["--dry-run", ""] {
-                    try await expectValue(node.inProject("! sctl deploy --allow-empty-volumes \(flag) 2>&1")) {
+                    try await expectValue(node.inProject("! sctl deploy --allow empty-volumes \(flag) 2>&1")) {
                         $0.contains(reason)
                     }
                 }

@@ -145,7 +145,7 @@ struct ReplicaStreamTests {
             $1 exec web cat <&-
             $1 cp my_db:/data/file . && cat file
             $1 volumes list -o name data
-            KEY=2 $1 run web true 2>&1 | grep 'differs in: KEY$' >&2
+            KEY=2 $1 run web sh -c 'test $KEY = 1'
             KEY=1 $1 run --rm --no-deps web sh -c 'echo $VIA'
             KEY=2 $1 run my_db sh -c 'echo $VIA'
             KEY=2 $1 run -e KEY --entrypoint 'sh -c' web 'echo ${VIA-none}'

@@ -61,7 +61,7 @@ struct AccessAttackTests {
                 codes([open], at: "http://\(node.address):9000", from: stranger, []),
                 ["\(open.path) "]
             )
-            let login = try stranger.file("ci", await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy"))
+            let login = try stranger.file("ci", await node.sctl("access", "grant", "ci", "--role", "deploy"))
             let higher = all.filter { [.role(.admin), .role(.node)].contains(MethodAccess.needed(for: $0)) }
             let deploy = try await codes(
                 higher,
@@ -95,7 +95,7 @@ struct AccessAttackTests {
                 try FileManager.default.removeItem(atPath: host.log)
                 #expect(!node.logs("admitted a node"))
             }
-            let late = try await node.sctl("cluster", "token", "create", "--ttl", "1s")
+            let late = try await node.sctl("cluster", "token", "--ttl", "1s")
             try await Task.sleep(for: .seconds(1))
             try await ask(["--join", late], until: "the token is unknown")
             // A node that has a join token does not create its own cluster.
@@ -120,7 +120,7 @@ struct AccessAttackTests {
             try await ask([], until: "waiting to be admitted")
             // A token admits the node, even if its clock is wrong by years.
             try await host.shiftClock(by: .seconds(-1000 * 86_400))
-            host.useSandbox(["env", "STELLAR_JOIN=\(try await node.sctl("cluster", "token", "create"))"])
+            host.useSandbox(["env", "STELLAR_JOIN=\(try await node.sctl("cluster", "token"))"])
             try await host.start()
             try await cluster.seeEachOther()
         }
@@ -145,7 +145,7 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            let login = try await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy", "--apps", "shop-*")
+            let login = try await node.sctl("access", "grant", "ci", "--role", "deploy", "--apps", "shop-*")
             try await expectStatus(sctl(on: laptop, "login", laptop.file("ci", login)), 0)
             for app in ["shop-eu", "bank"] {
                 let results = [
@@ -185,7 +185,7 @@ struct AccessAttackTests {
             second.flags = ["--peer", first.address]
             try await second.start()
             func grant() async throws -> String {
-                try laptop.file("eve", await first.sctl("cluster", "access", "grant", "eve", "--role", "view"))
+                try laptop.file("eve", await first.sctl("access", "grant", "eve", "--role", "view"))
             }
             let login = try await grant()
             let rewritten = try laptop.file("other", await ChildProcess.check("python3", ["-c", Self.rewrite, login]))
@@ -194,7 +194,7 @@ struct AccessAttackTests {
             let open = try await followEvents(on: laptop)
             defer { open.kill() }
             try await eventually("another node revokes it") {
-                try await second.run("cluster", "access", "revoke", "eve").status == 0
+                try await second.run("access", "revoke", "eve").status == 0
             }
             _ = try await eventually("the call ends") { open.status }
             try expectValue(String(contentsOfFile: open.log, encoding: .utf8)) { $0.contains("may no longer be valid") }
@@ -207,7 +207,7 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (node, thief) = (cluster.nodes[0], cluster.nodes[1])
-            let login = try await node.sctl("cluster", "access", "grant", "alice", "--role", "admin")
+            let login = try await node.sctl("access", "grant", "alice", "--role", "admin")
             await thief.stop()
             let removal = try await node.run("node", "remove", "--gone", "--force", thief.name)
             #expect(removal.status == 0 && removal.errors.contains("sctl cluster rotate"), "\(removal)")
@@ -228,7 +228,7 @@ struct AccessAttackTests {
                     expiry: Int64(Date().timeIntervalSince1970) + 3600
                 )
                 let sctl = try node.sctlCommand(certificate: forged, key: key.pem)
-                let result = try await thief.inside(sctl + ["cluster", "access", "list"])
+                let result = try await thief.inside(sctl + ["access", "list"])
                 #expect(result.errors.contains("not logged in to this cluster"), "\(role) \(name): \(result)")
             }
             // The rotation invalidates the login that requested it, but still returns its result.
@@ -242,13 +242,13 @@ struct AccessAttackTests {
             let node = cluster.nodes[0]
             try await node.start()
             func waitForEvent(_ name: String, in process: BackgroundProcess) async throws {
-                try await node.sctl("cluster", "access", "grant", name, "--role", "view")
+                try await node.sctl("access", "grant", name, "--role", "view")
                 try await eventually("the event about \(name) arrives") {
                     try String(contentsOfFile: process.log, encoding: .utf8).contains(name)
                 }
             }
             func followEvents(as name: String) async throws -> BackgroundProcess {
-                let login = try await node.sctl("cluster", "access", "grant", name, "--role", "admin")
+                let login = try await node.sctl("access", "grant", name, "--role", "admin")
                 let command = try [node.wrapper[1]] + node.sctlCommand(login: login) + ["events", "-f"]
                 return try BackgroundProcess("nsenter", command, log: "\(node.directory)/\(name).log")
             }
@@ -267,16 +267,16 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            let login = try await node.sctl("cluster", "access", "grant", "eve", "--role", "admin")
+            let login = try await node.sctl("access", "grant", "eve", "--role", "admin")
             try await expectStatus(sctl(on: laptop, "login", laptop.file("eve", login)), 0)
-            try await expectStatus(sctl(on: laptop, "cluster", "token", "create"), 0)
-            try await node.sctl("cluster", "token", "create")
-            try await node.sctl("cluster", "access", "revoke", "eve")
-            let tokens = try await node.sctl("cluster", "access", "list", "--tokens")
+            try await expectStatus(sctl(on: laptop, "cluster", "token"), 0)
+            try await node.sctl("cluster", "token")
+            try await node.sctl("access", "revoke", "eve")
+            let tokens = try await node.sctl("access", "list", "--tokens")
             #expect(tokens.contains("root") && !tokens.contains("eve"), "\(tokens)")
-            let id = try await node.sctl("cluster", "access", "list", "--tokens", "-o", "name").dropLast()
-            try await node.sctl("cluster", "access", "revoke", String(id))
-            try await expectStatus(node.run("cluster", "access", "revoke", String(id)), 4)
+            let id = try await node.sctl("access", "list", "--tokens", "-o", "name").dropLast()
+            try await node.sctl("access", "revoke", String(id))
+            try await expectStatus(node.run("access", "revoke", String(id)), 4)
         }
     }
 
@@ -300,7 +300,7 @@ struct AccessAttackTests {
             func saw(_ call: String) throws -> Bool {
                 try String(contentsOfFile: open.log, encoding: .utf8).contains(call)
             }
-            try await first.sctl("cluster", "token", "create")
+            try await first.sctl("cluster", "token")
             try await eventually("the call is open") { try saw("created a token") }
             try await first.sctl("cluster", "rotate")
             _ = try await eventually("the call ends") { open.status }
@@ -353,7 +353,7 @@ struct AccessAttackTests {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            let login = try await node.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "15s")
+            let login = try await node.sctl("access", "grant", "eve", "--role", "view", "--ttl", "15s")
             try await expectStatus(sctl(on: laptop, "login", laptop.file("eve", login)), 0)
             let open = try await followEvents(on: laptop)
             defer { open.kill() }
@@ -370,7 +370,7 @@ struct AccessAttackTests {
             try host.launch()
             try await eventually("a host waits") { host.logs("waiting to be admitted") }
             func grant(_ name: String) async throws -> String {
-                try laptop.file(name, await node.sctl("cluster", "access", "grant", name, "--role", "admin"))
+                try laptop.file(name, await node.sctl("access", "grant", name, "--role", "admin"))
             }
             func certificate() throws -> String {
                 try String(contentsOfFile: "\(node.dataDirectory)/pki/node.pem", encoding: .utf8)
@@ -378,10 +378,10 @@ struct AccessAttackTests {
             let (before, old) = (try certificate(), try await grant("alice"))
             async let rotation = node.run("cluster", "rotate")
             try await eventually("the new authority signs") { try certificate() != before }
-            try await expectValue(node.sctl("cluster", "access", "list")) { !$0.contains("alice") }
+            try await expectValue(node.sctl("access", "list")) { !$0.contains("alice") }
             try await expectStatus(rotation, 0)
             let new = try await grant("eve")
-            try await node.sctl("cluster", "access", "revoke", "eve")
+            try await node.sctl("access", "revoke", "eve")
             for login in [old, new] { try await expectValue(sctl(on: laptop, "login", login)) { $0.status != 0 } }
             try await node.sctl("cluster", "admission", "open", "1m")
             try await node.sees([(host, "alive")])

@@ -10,7 +10,7 @@ struct AdviceTests {
             for (node, user) in [(production, "on-production"), (staging, "on-staging")] {
                 node.flags = []
                 try await node.start()
-                login = try await node.sctl("cluster", "access", "grant", user, "--role", "admin")
+                login = try await node.sctl("access", "grant", user, "--role", "admin")
             }
             // Without options, sctl talks to production.
             let environment = try staging.sctlCommand(login: login).prefix(2) + ["STELLAR_ADDR=\(production.socket)"]
@@ -22,7 +22,7 @@ struct AdviceTests {
                 ("", "on-production"), ("--context default", "on-staging"), ("-a \(staging.socket)", "on-staging"),
             ]
             for (options, user) in cases {
-                let refusal = try await shell("sctl \(options) cluster access revoke nobody")
+                let refusal = try await shell("sctl \(options) access revoke nobody")
                 let advice = try #require(refusal.errors.firstMatch(of: /see: (sctl .*)/), "\(refusal)")
                 let list = try await shell(String(advice.1))
                 #expect(list.status == 0 && list.output.contains(user), "\(advice.1): \(list)")

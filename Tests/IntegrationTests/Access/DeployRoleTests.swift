@@ -18,7 +18,7 @@ struct DeployRoleTests {
         private var command: [String]
 
         init(at node: StellarCluster.Node, _ options: String...) async throws {
-            let grant = ["--addr", node.socket, "cluster", "access", "grant", "ci", "--role", "deploy"] + options
+            let grant = ["--addr", node.socket, "access", "grant", "ci", "--role", "deploy"] + options
             self.node = node
             let text = try await ChildProcess.check(BuiltProduct.path("sctl"), grant)
             login = try node.file("ci\(options.count)", text)
@@ -193,7 +193,7 @@ struct DeployRoleTests {
                 $0.status == 0 && !$0.output.contains(app)
             }
         }
-        for command in [["apps", "inspect", app], ["nameserver", "list"], ["cluster", "access", "list"]] {
+        for command in [["apps", "inspect", app], ["nameserver", "list"], ["access", "list"]] {
             try await expectEqual(login.run(command).status, Self.refused, "\(command)")
         }
     }

@@ -51,7 +51,7 @@ struct NodeKeyTests {
             try await call(cluster.nodes)
             // A slow clock does not keep an expired login valid.
             let (first, laptop) = (cluster.nodes[0], cluster.nodes[1])
-            let login = try await first.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "1s")
+            let login = try await first.sctl("access", "grant", "eve", "--role", "view", "--ttl", "1s")
             let sctl = try first.sctlCommand(login: login)
             try await eventually("the login expires") {
                 try await laptop.inside(sctl + ["apps", "list"]).status == 8
@@ -73,7 +73,7 @@ struct NodeKeyTests {
             _ = try await host.inside("ip", "route", "add", "default", "via", "192.168.7.1")
             first.flags = ["--overlay", "wireguard"]
             try await first.start()
-            let token = try await first.sctl("cluster", "token", "create")
+            let token = try await first.sctl("cluster", "token")
             host.flags = first.flags + ["--peer", first.address, "--advertise-addr", router.address, "--join", token]
             try await host.start()
             #expect(first.logs("admitted a node", router.address))
@@ -92,7 +92,7 @@ struct NodeKeyTests {
             second.flags = ["--peer", first.address]
             for node in [first, second] { try await node.start() }
             try await eventually("its key is known") {
-                try await first.sctl("cluster", "access", "list").contains(second.name)
+                try await first.sctl("access", "list").contains(second.name)
             }
             await second.stop()
             // The thief has a key of its own under the node's name, and the cluster's gossip key.

@@ -95,7 +95,7 @@ struct SecretsTests {
             }
 
             // One side of a partition deletes a secret while the other starts to use it.
-            try await front.sctl("secrets", "generate", "late.pw")
+            try await front.sctl("secrets", "set", "--generate", "late.pw")
             try await cluster.split([[front], [home]])
             let fast = #""pull_policy": "never", "update": {"min_healthy_time": "0s", "order": "stop_first"}"#
             let late = shellApp("late", image, "sleep 600", #", "node": "\#(home.name)", "secrets": ["pw"], \#(fast)"#)
@@ -108,7 +108,7 @@ struct SecretsTests {
             }
             _ = try await home.run("restart", "late")
             try await expectValue(home.sctl("why", "late")) { $0.contains("waiting for secret pw") }
-            try await home.sctl("secrets", "generate", "late.pw")
+            try await home.sctl("secrets", "set", "--generate", "late.pw")
             try await expectEqual(home.sctl("exec", "late", "--", "cat", "/run/secrets/pw").count, 32)
 
             // Only a secret has changed, and a rollback keeps those.

@@ -103,9 +103,9 @@ struct SecuredClusterTests {
             try await second.responds()
 
             // Any node can create a token, and each token admits one node.
-            let token = String(try await second.sctl("cluster", "token", "create").dropLast())
+            let token = String(try await second.sctl("cluster", "token").dropLast())
             try await eventually("the first node has the token") {
-                try await first.sctl("cluster", "access", "list", "--tokens").contains(token.dropFirst(5).prefix(8))
+                try await first.sctl("access", "list", "--tokens").contains(token.dropFirst(5).prefix(8))
             }
             // The first node must learn of the use without gossip, which can be slower than the next join.
             let dropGossip = ["INPUT", "-p", "udp", "--dport", "7946", "-j", "DROP"]
@@ -142,7 +142,7 @@ struct SecuredClusterTests {
                 ]
                 return try await laptop.inside(hidden + home + [BuiltProduct.path("sctl")] + arguments)
             }
-            let file = try await first.sctl("cluster", "access", "grant", "alice", "--role", "view")
+            let file = try await first.sctl("access", "grant", "alice", "--role", "view")
             let path = try laptop.file("alice", file)
             let login = try await sctl("login", path)
             #expect(login.status == 0, "\(login)")
@@ -161,7 +161,7 @@ struct SecuredClusterTests {
             try await expectStatus(sctl("context", "use", "unused"), 0)
             try await expectValue(sctl("apps", "list").errors) { $0.contains("STELLAR_ADDR") }
             try await expectStatus(sctl("--addr", second.address, "apps", "list"), 0)
-            try await second.sctl("cluster", "access", "revoke", "alice")
+            try await second.sctl("access", "revoke", "alice")
             try await expectEqual(sctl("cluster", "nodes").status, Self.refused)
         }
     }
@@ -223,13 +223,13 @@ struct SecuredClusterTests {
             #expect(early.status == 7 && early.errors.contains(third.name), "\(early)")
             try await third.start()
             try await cluster.seeEachOther()
-            try await second.sctl("cluster", "token", "create")
+            try await second.sctl("cluster", "token")
             let keys = try first.gossipKeys()
             try await second.sctl("cluster", "rotate")
             try expectNotEqual(first.gossipKeys(), keys)
             #expect(try await !counts())
             try await expectOrder(
-                first.sctl("cluster", "access", "list", "--tokens").split(separator: "\n").count,
+                first.sctl("access", "list", "--tokens").split(separator: "\n").count,
                 <=,
                 1
             )
@@ -239,7 +239,7 @@ struct SecuredClusterTests {
                 try await node.start()
             }
             try await cluster.seeEachOther()
-            try await expectEqual(first.sctl("cluster", "access", "list").split(separator: "\n").count, 4)
+            try await expectEqual(first.sctl("access", "list").split(separator: "\n").count, 4)
         }
     }
 
@@ -283,9 +283,9 @@ struct SecuredClusterTests {
             host.flags = ["--peer", first.address]
             try host.launch()
             try await eventually("the host waits") { host.logs("rotating its CA") }
-            for command in [["access", "grant", "eve", "--role", "admin"], ["token", "create"]] {
+            for command in [["access", "grant", "eve", "--role", "admin"], ["cluster", "token"]] {
                 let result = try await first.inside(
-                    [BuiltProduct.path("sctl"), "--addr", first.socket, "cluster"] + command
+                    [BuiltProduct.path("sctl"), "--addr", first.socket] + command
                 )
                 #expect(result.status != 0 && result.errors.contains("rotating its CA"), "\(result)")
             }

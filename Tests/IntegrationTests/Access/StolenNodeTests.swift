@@ -50,7 +50,7 @@ struct StolenNodeTests {
                 0
             )
             let thief = try home.sctlCommand(
-                login: await stolen.sctl("cluster", "access", "grant", "thief", "--role", "admin")
+                login: await stolen.sctl("access", "grant", "thief", "--role", "admin")
             )
             try await eventually("the thief's login works") { try await laptop.inside(thief + ["ls"]).status == 0 }
             offline.kill()
@@ -79,7 +79,7 @@ struct StolenNodeTests {
                 rest = rest[try #require(rest.firstRange(of: text), "\(text): \(removal)").upperBound...]
             }
             try await expectStatus(laptop.inside(thief + ["ls"]), Self.refused)
-            try await expectValue(home.sctl("cluster", "access", "list")) { !$0.contains("thief") }
+            try await expectValue(home.sctl("access", "list")) { !$0.contains("thief") }
             let forged = try home.sctlCommand(certificateIn: stolen.dataDirectory)
             try await expectStatus(laptop.inside(forged + ["ls"]), Self.refused)
 
@@ -99,14 +99,14 @@ struct StolenNodeTests {
                     "CA was replaced while this node was offline"
                 )
             }
-            let token = try await offline.sctl("cluster", "access", "grant", "late", "--role", "admin", "--token")
+            let token = try await offline.sctl("access", "grant", "late", "--role", "admin", "--token")
             try await expectValue(home.listed().first { $0.node.id == offline.name }?.node.status) { $0 == "dead" }
             await offline.stop()
             try FileManager.default.moveItem(
                 atPath: "\(offline.dataDirectory)/pki",
                 toPath: "\(offline.dataDirectory)/pki.replaced"
             )
-            let created = try await home.sctl("cluster", "token", "create")
+            let created = try await home.sctl("cluster", "token")
             offline.flags += [
                 "--join",
                 String(
@@ -121,7 +121,7 @@ struct StolenNodeTests {
                 try await home.run("exec", "shop.till", "--", "sh", "-c", read).output == before
             }
             try await eventually("the stores have merged") {
-                try await home.sctl("cluster", "access", "list").contains("late")
+                try await home.sctl("access", "list").contains("late")
             }
             let request = ["curl", "-sk", "--noproxy", "*", "-o", "/dev/null", "-w%{http_code}", "--oauth2-bearer"]
             let status = try await laptop.inside(

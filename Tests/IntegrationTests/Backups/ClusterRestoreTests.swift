@@ -97,7 +97,7 @@ struct ClusterRestoreTests {
     /// The newest row is only in a backup of one app. Returns a login for CI.
     private func backUpAndDropImage(on old: StellarCluster.Node, in cluster: StellarCluster) async throws -> String {
         try await old.sctl("backups", "setup", "--schedule", distantSchedule, "--keep", "daily=30")
-        let login = try await old.sctl("cluster", "access", "grant", "ci", "--role", "deploy")
+        let login = try await old.sctl("access", "grant", "ci", "--role", "deploy")
         try await old.sctl("backups", "run")
         try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo saved > /db/row")
         try await old.sctl("backups", "run", "notes")
@@ -180,9 +180,9 @@ struct ClusterRestoreTests {
             try await old.sctl("deploy", "-f", old.file("shop.json", app(host: "shop.test")))
             try await old.sctl("exec", "shop.web", "--", "sh", "-c", "echo saved > /www/row")
             for name in ["alice", "eve"] {
-                _ = try laptop.file(name, await old.sctl("cluster", "access", "grant", name, "--role", "view"))
+                _ = try laptop.file(name, await old.sctl("access", "grant", name, "--role", "view"))
             }
-            try await old.sctl("cluster", "access", "revoke", "eve")
+            try await old.sctl("access", "revoke", "eve")
             let original = try await contents(of: old)
             let password = try old.file("password", Self.password)
             try await old.sctl("backups", "setup", url, "--schedule", distantSchedule, "--password-file", password)

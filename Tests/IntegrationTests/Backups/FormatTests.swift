@@ -47,7 +47,7 @@ struct FormatTests {
                 "echo saved row > /data/row; chown 70:70 /data/row"
             )
             try await node.sctl("nameserver", "create", "printer.internal", "10.0.1.9")
-            try await node.sctl("cluster", "access", "grant", "alice", "--role", "view", "--ttl", "36500d")
+            try await node.sctl("access", "grant", "alice", "--role", "view", "--ttl", "36500d")
             try await node.sctl("stop", "shop")
             let (backups, password) = (
                 "\(cluster.directory)/backups", try node.file("password", ClusterRestoreTests.password)
@@ -85,7 +85,7 @@ struct FormatTests {
                 $0.contains("GREETING=second")
             }
             try await expectValue(node.sctl("nameserver", "list")) { $0.contains("10.0.1.9") }
-            try await expectValue(node.sctl("cluster", "access", "list")) { $0.contains("alice") }
+            try await expectValue(node.sctl("access", "list")) { $0.contains("alice") }
             try await node.sctl("deploy", "--no-backup", "-f", node.file("shop.json", app(image, greeting: "third")))
             try await node.sctl("start", "shop")
             let script = "cat /data/row; stat -c %u /data/row; cat /run/secrets/pw"

@@ -122,7 +122,7 @@ struct ClusterTests {
             )
             #expect(own.status == 7 && own.errors.contains("cannot remove itself"), "\(own)")
             try await expectEqual(first.sctl("node", "remove", live.name), "\(live.name) removed\n")
-            try await expectValue(first.sctl("cluster", "access", "list")) { !$0.contains(live.name) }
+            try await expectValue(first.sctl("access", "list")) { !$0.contains(live.name) }
             // It must not answer clients as if it were the cluster, or rejoin after a reboot.
             try await eventually("the removed daemon stops") { live.logs(" stellar stopped") }
             await live.stop()

@@ -13,7 +13,7 @@ struct HiddenNodeTests {
             for node in cluster.nodes {
                 node.flags = ["--overlay", "wireguard"]
                 if node !== servers[0] {
-                    let token = try await servers[0].sctl("cluster", "token", "create").filter { !$0.isNewline }
+                    let token = try await servers[0].sctl("cluster", "token").filter { !$0.isNewline }
                     node.flags += ["--peer", servers[0].address, "--join", token]
                 }
                 try await node.start()
@@ -57,7 +57,7 @@ struct HiddenNodeTests {
             old.flags = ["--overlay", "wireguard"]
             try await old.start()
             for node in [shop, neighbour, new] {
-                let token = try await old.sctl("cluster", "token", "create").filter { !$0.isNewline }
+                let token = try await old.sctl("cluster", "token").filter { !$0.isNewline }
                 node.flags = old.flags + ["--peer", old.address, "--join", token]
             }
             for node in [shop, neighbour] { try await node.start() }

@@ -19,7 +19,8 @@ struct ComposeExtensionTests {
             volumes: ["./greeting.txt:/greeting.txt:ro", "./plugins:/plugins:ro"]
             secrets: [pw]
             healthcheck: {test: [CMD, "true"], interval: 1s}
-            x-stellar: {hostname: native, update: {min_healthy_time: 0s}}
+            hostname: native
+            x-stellar: {update: {min_healthy_time: 0s}}
         x-jobs:
           report:
             <<: *base

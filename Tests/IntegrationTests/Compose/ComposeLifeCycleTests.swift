@@ -66,8 +66,6 @@ struct ComposeLifeCycleTests {
                 let down = try await node.run("-f", file(3), "down", "--yes")
                 #expect(down.status == 0 && down.errors.contains("To start it: sctl start shop"), "\(down)")
             }
-            let other = try await node.run("up", "-d", "-f", file(3), "-f", node.file("dev.yaml", "services: {}"))
-            #expect(other.status == 7 && other.errors.contains("was deployed with"), "\(other)")
             try await node.sctl("compose", "-f", file(4), "up", "--wait", "clock")
             let later = try await node.exec("shop.clock.0", "sh", "-c", "tail -n 3 /notes/log; sort /notes/once").output
             #expect(later.split(separator: "\n") == ["clock 2", "schema", "clock 4", "fill", "shell", "shell"])
@@ -108,7 +106,9 @@ struct ComposeLifeCycleTests {
         }
         try await node.inProject("sed -n 's/.*To start empty://p; /^cat >>/,/^END/p' report | sh -e")
         try await expectValue(node.inProject("! sctl deploy --build 2>&1")) { $0.contains("absent") }
-        try await expectValue(node.inProject("sctl deploy 2>&1")) { $0.contains("from its registry") }
+        try await expectValue(node.inProject("sctl deploy --allow privileges 2>&1")) {
+            $0.contains("from its registry")
+        }
         try await expectEqual(node.request("http://localhost:19000/a"), "hi")
     }
 }

@@ -44,7 +44,7 @@ struct DockerMoveTests {
                     "cd /www; printf old | tee named/a anonymous/a image/a dir/a dir/gone state; chown 33:34 */a"
                 try await startBothProjects(on: node, image: image)
                 let failure = try await node.inProject(
-                    "! SCRIPT=/missing sctl deploy --from-docker --yes --allow-differences 2>&1"
+                    "! SCRIPT=/missing sctl deploy --from-docker --yes --allow differences 2>&1"
                 )
                 #expect(failure.contains("Docker runs site again"), "\(failure)")
                 try await eventually("Docker serves") {
@@ -140,6 +140,6 @@ struct DockerMoveTests {
         }
         try await expectValue(inCheckout("sctl deploy --pull tagged 2>&1")) { $0.contains("tagged keeps the image") }
         let question = try await inCheckout("cp -r . ../dev; cd ../dev; echo KEY=dev >.env; ! sctl deploy -p shop 2>&1")
-        #expect(question.contains("these variables differ here: KEY"), "\(question)")
+        #expect(question.contains("your untracked .env would change KEY"), "\(question)")
     }
 }

@@ -110,7 +110,11 @@ private struct ParityRun: Sendable {
         case "crash": _ = try? await shell("life", "kill -USR2 1")
         case "restart": try await run(isDocker ? ["restart", "--no-deps", life] : ["restart", life])
         case "stop": for command in ["stop", "start"] { try await run([command, life]) }
-        default: try await run(isDocker ? ["up", "-d"] : ["deploy", "-f", file], revision: phase == "update" ? 2 : 1)
+        default:
+            try await run(
+                isDocker ? ["up", "-d"] : ["deploy", "-f", file, "--allow", "privileges"],
+                revision: phase == "update" ? 2 : 1
+            )
         }
     }
 

@@ -67,7 +67,7 @@ struct DockerParityTests {
     private func onStellar(_ first: Node, and second: Node, image: String) async throws -> [String: [String: Bool]] {
         first.flags = ["--overlay", "wireguard"]
         try await first.start()
-        let token = try await first.sctl("cluster", "token", "create").filter { !$0.isNewline }
+        let token = try await first.sctl("cluster", "token").filter { !$0.isNewline }
         second.flags = first.flags + ["--peer", first.address, "--join", token]
         try await second.start()
         try await first.exchangesPackets(with: second)
@@ -75,12 +75,18 @@ struct DockerParityTests {
         @Sendable func sctl(_ arguments: [String]) async throws -> String {
             try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", first.socket] + arguments)
         }
-        _ = try await sctl(["deploy"] + options("bank", on: first, image: image))
+        _ = try await sctl(["deploy", "--allow", "public-database"] + options("bank", on: first, image: image))
         var results: [String: [String: Bool]] = [:]
         for (node, other) in [(first, second), (second, first)] {
             let apps = ["bank": "bank", "blog": "blog-\(node.name)"]
-            _ = try await sctl(["deploy", "-p", "agent-\(other.name)"] + options("agent", on: other, image: image))
-            _ = try await sctl(["deploy", "-p", "blog-\(node.name)"] + options("blog", on: node, image: image))
+            _ = try await sctl(
+                ["deploy", "--allow", "privileges,public-database", "-p", "agent-\(other.name)"]
+                    + options("agent", on: other, image: image)
+            )
+            _ = try await sctl(
+                ["deploy", "--allow", "privileges,public-database", "-p", "blog-\(node.name)"]
+                    + options("blog", on: node, image: image)
+            )
             let gateway = try #require(try await other.gateway()).prefix { $0 != "/" }
             let agent = "agent-\(other.name).main.stellar"
             let targets = Targets(

@@ -41,7 +41,7 @@ struct ProjectMountTests {
             try await node.inProject("echo small >uploads/big; echo mine >uploads/old; sed -i s/one/two/ site.conf")
             try await expectValue(node.inProject("! sctl deploy 2>&1")) { $0.contains("--untracked ./uploads=never") }
             try await node.inProject("git init -q; git add .")
-            let refusal = try await node.inProject("! sctl deploy 2>&1")
+            let refusal = try await node.inProject("! sctl deploy --verbose 2>&1")
             #expect(refusal.contains("./uploads/old has changed both") && !refusal.contains("big"), "\(refusal)")
             #expect(refusal.contains("./site.conf, add :ro") && !refusal.contains("./uploads, add :ro"), "\(refusal)")
             try await expectEqual(node.inProject("get version old"), "oneedited")
@@ -105,7 +105,7 @@ struct ProjectMountTests {
     @Test func unwrittenConfigurationUpdatesWithoutDowntime() async throws {
         try await withProject("") { node in
             try await expectValue(node.inProject("sctl deploy 2>&1")) {
-                $0.contains("to one node") && $0.contains("add :ro")
+                $0.contains("must stay on one node") && $0.contains("add :ro")
             }
             let answers = try await node.inProject(
                 """

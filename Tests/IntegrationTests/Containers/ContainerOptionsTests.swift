@@ -26,7 +26,13 @@ struct ContainerOptionsTests {
             let second = cluster.nodes[1]
             try await cluster.form()
             try await cluster.haveRoutes()
-            let deploy = try await first.run("deploy", "-f", first.file("shop.json", app(image: image)))
+            let deploy = try await first.run(
+                "deploy",
+                "--allow",
+                "privileges",
+                "-f",
+                first.file("shop.json", app(image: image))
+            )
             let printed = deploy.output + deploy.errors
             try #require(deploy.status == 0, "\(printed)")
             #expect(printed.contains("shop.shell mounts /usr/share from the host, so it is pinned to node-0"))

@@ -66,7 +66,7 @@ struct DataDeployTests {
                 \(Self.traffic)
                 exec 2>&1
                 CHECK=/typo GRACE=1s sctl deploy && exit 1
-                \(local); sed -i s/'"one"'/'"two"'/ src/orders.py; \(commit); START_SECONDS=8 sctl deploy
+                \(local); sed -i s/'"one"'/'"two"'/ src/orders.py; \(commit); START_SECONDS=8 sctl deploy --verbose
                 sctl restart site.web
                 git clone -q . ../ci; cd ../ci; git rm -q src/old.py; sctl deploy
                 echo broken >>src/orders.py; ! sctl deploy

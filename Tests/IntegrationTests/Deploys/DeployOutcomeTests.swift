@@ -42,7 +42,7 @@ struct DeployOutcomeTests {
 
             let other = try await first.run("deploy", "-f", file("www", name: "dev.yaml", host: "dev.test"))
             #expect(
-                other.status == 7 && other.errors.contains("'-f compose.yaml'")
+                other.status == 7 && other.errors.contains("--allow removed-host")
                     && other.errors.contains("at shop.test"),
                 "\(other)"
             )

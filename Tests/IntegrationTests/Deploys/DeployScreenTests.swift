@@ -29,13 +29,14 @@ struct DeployScreenTests {
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
             try await node.start()
-            func deploy(_ version: String, columns: Int, rows: Int) async throws -> String {
+            func deploy(_ version: String, columns: Int, rows: Int, option: String = "--verbose") async throws -> String
+            {
                 _ = try node.file("compose.yaml", Self.project(image, version: version))
                 let screen = try await node.asUser(
                     """
                     t() { SHELL=/bin/sh tmux -u -f /dev/null -S tmux-\(version)-\(columns) "$@"; }
                     trap 't kill-server' EXIT
-                    t new-session -d -x \(columns) -y \(rows) 'sctl --addr \(node.socket) deploy; echo "exit=$?"; sleep 60'
+                    t new-session -d -x \(columns) -y \(rows) 'sctl --addr \(node.socket) deploy \(option); echo "exit=$?"; sleep 60'
                     while t has-session && ! t capture-pane -p | grep -q ^exit=; do sleep 0.1; done
                     t capture-pane -p -S -
                     """
@@ -45,13 +46,15 @@ struct DeployScreenTests {
             }
             let first = try await deploy("first", columns: 110, rows: 40)
             #expect(first.count { $0 == "✔" } == 4 && first.hasSuffix("exit=0"), "\(first)")
+            let brief = try await deploy("brief", columns: 110, rows: 40, option: "")
+            #expect(brief.contains("web: 3 replicas running on node-0") && !brief.contains("✔"), "\(brief)")
             for (columns, rows) in [(110, 40), (30, 5)] {
                 let good = try await deploy("v\(columns)", columns: columns, rows: rows)
                 #expect(good.matches(of: /✔ shop.web.\d \(new\) running/).count == 3, "\(good)")
                 #expect(good.matches(of: /- shop.web.\d \(old\) removed/).count == 3, "\(good)")
                 #expect(good.contains(/Finished in \d/) && good.hasSuffix("exit=0"), "\(good)")
 
-                let bad = try await deploy("broken", columns: columns, rows: rows)
+                let bad = try await deploy("broken", columns: columns, rows: rows, option: "")
                 #expect(bad.matches(of: /✔ shop.web.\d \(old\) running/).count == 3, "\(bad)")
                 #expect(bad.contains(/✘ shop.web.\d \(new\) failed [^✘]*exited[^✘]*✘ Rolled back after \d/), "\(bad)")
                 #expect(!bad.contains("(new) running") && bad.hasSuffix("exit=9"), "\(bad)")

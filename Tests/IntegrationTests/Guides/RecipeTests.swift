@@ -59,7 +59,7 @@ struct RecipeTests {
             _ = try await cluster.push("library/busybox", .busybox())
             try await node.start()
             let example = try ComposeDirectory(example: "preview", in: cluster)
-            let login = try await node.sctl("cluster", "access", "grant", "ci", "--role=deploy", "--apps=shop-pr-*")
+            let login = try await node.sctl("access", "grant", "ci", "--role=deploy", "--apps=shop-pr-*")
             let binaries = URL(filePath: BuiltProduct.path("sctl")).deletingLastPathComponent().path
             let runner = [
                 "env", "--ignore-environment", "--chdir", example.path, "HOME=\(node.directory)",

@@ -32,7 +32,7 @@ struct ShutdownTests {
             try await cluster.form()
             try FileManager.default.createDirectory(atPath: "\(node.directory)/shop", withIntermediateDirectories: true)
             let project = Self.project(image: try await cluster.push("busybox", .busybox()), records: node.directory)
-            try await node.sctl("deploy", "-f", node.file("shop/compose.yaml", project))
+            try await node.sctl("deploy", "--allow", "privileges", "-f", node.file("shop/compose.yaml", project))
             try await node.sctl("cluster", "health")
             func lines(of name: String) -> [Substring] {
                 ((try? String(contentsOfFile: "\(node.directory)/\(name)", encoding: .utf8)) ?? "").split(

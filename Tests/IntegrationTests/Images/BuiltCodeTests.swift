@@ -123,19 +123,19 @@ struct BuiltCodeTests {
             let mounts = #"""
                 export \#(buildah); cd shop; echo stolen > ~/marker; ln -s ~ app/home
                 run() { echo "RUN --mount=type=$1 [\"/busybox\", \"sh\", \"-c\", \"${2:-/busybox cat /m/marker}; exit 1\"]"; }
-                try() { printf 'FROM %s\n%s\n' $1 "$2" > app/Dockerfile; sctl deploy $3 2>&1 | grep -o '^stolen\|^ran\|trust-builds'; }
+                try() { printf 'FROM %s\n%s\n' $1 "$2" > app/Dockerfile; sctl deploy $3 2>&1 | grep -o '^stolen\|^ran\|unsafe-build'; }
                 try shop-base "$(run bind,source=home,target=/m)"
                 try shop-base "$(run cache,id=a,target=/m "/busybox ln -s $HOME /m/link; echo ran")"
                 try shop-base "$(run cache,id=a/link,target=/m)"
                 printf 'FROM shop-base\nONBUILD %s\n' "$(run bind,source=home,target=/m)" > app/Dockerfile
                 buildah build --format=docker -t hostile app >&2
                 try hostile 'LABEL a=b'
-                try hostile 'LABEL a=b' --trust-builds
+                try hostile 'LABEL a=b' --allow=unsafe-build
                 """#
             if try await laptop.asUser("buildah --version").output.contains("version 1.28") {
                 try await expectEqual(
                     laptop.asUser(mounts).output,
-                    "trust-builds\nran\ntrust-builds\ntrust-builds\nstolen\n"
+                    "unsafe-build\nran\nunsafe-build\nunsafe-build\nstolen\n"
                 )
             }
 

@@ -61,7 +61,7 @@ struct ImageBuildTests {
             try await expectValue(nodes[1].sctl("ps", "shop", "-o", "json")) { $0.contains("\"healthy\"") }
 
             let unchanged = try await deploy()
-            #expect(unchanged.status == 0 && unchanged.errors.contains("transferred 0 B)"), "\(unchanged)")
+            #expect(unchanged.status == 0 && unchanged.errors.contains("Uploaded 0 B"), "\(unchanged)")
             try await expectEqual(nodes[0].sctl("history", "shop", "-o", "name").split(separator: "\n").count, 1)
 
             let broken = try await deploy(after: "mv web/echo web/gone")
@@ -69,7 +69,7 @@ struct ImageBuildTests {
 
             let changed = try await deploy(after: "sed s/one/two/ web/gone > web/echo; chmod +x web/echo")
             #expect(
-                changed.status == 0 && changed.errors.contains(/size\s\S+\sMB,\stransferred\s[\d.]+\sk?B/),
+                changed.status == 0 && changed.errors.contains(/Uploaded\s[\d.]+\sk?B/),
                 "\(changed)"
             )
             try await expectEqual(response(of: nodes[2]), "hello two posted\n")

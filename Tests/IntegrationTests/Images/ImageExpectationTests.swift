@@ -123,6 +123,8 @@ struct ImageExpectationTests {
             _ = try host.file("key", "hidden")
             try await host.sctl(
                 "deploy",
+                "--allow",
+                "privileges",
                 "-f",
                 host.file("compose.yaml", Self.mediaProject(image: image, vendor: vendor))
             )

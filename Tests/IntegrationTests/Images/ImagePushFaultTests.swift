@@ -110,8 +110,10 @@ struct ImagePushFaultTests {
             try #require(compressed.diffIDs[0] == good.diffIDs[0] && compressed.layers[0] != good.layers[0])
             let name = "shop.pushed.stellar/compressed:1"
             try await expectValue(node.sctl("images", "push", compressed.layout.directory, "--name", name)) {
-                $0.contains(name)
+                $0.contains("Pushed compressed:1")
             }
+            try await expectValue(node.sctl("images", "list")) { $0.contains(/compressed:1 +pushed for shop/) }
+            try await node.sctl("images", "rm", "compressed:1", "--app", "shop")
             try await expectEqual(node.sctl("run", "--rm", "good:1", "--", "stat", "-c", "%s", "/data"), "100000\n")
         }
     }
@@ -166,7 +168,7 @@ struct ImagePushFaultTests {
                 "shop.json",
                 shellApp("shop", "bank:1", "sleep 1000", #", "privileged": true"#)
             )
-            try await expectValue(node.run("deploy", "-f", privileged).errors) {
+            try await expectValue(node.run("deploy", "--allow", "privileges", "-f", privileged).errors) {
                 $0.contains("was pushed with the deploy role")
             }
             // The same holds when a service of that app starts later, beside a privileged one.
@@ -176,7 +178,7 @@ struct ImagePushFaultTests {
                   - {name: main, image: "bank:1", replicas: 0}
                   - {name: root, image: "bank:1", replicas: 0, privileged: true}
                 """
-            try await node.sctl("deploy", "-f", node.file("shop.yaml", later))
+            try await node.sctl("deploy", "--allow", "privileges", "-f", node.file("shop.yaml", later))
             try await expectValue(node.run("scale", "shop.main", "1").errors) {
                 $0.contains("was pushed with the deploy role")
             }

@@ -113,27 +113,27 @@ struct ImageSharingFaultTests {
                     path: String = ""
                 ) async throws -> ChildProcess.Result {
                     let sctl = "\(BuiltProduct.path("sctl")) --addr \(host.address)"
-                    let script = "echo \(password) | \(sctl) registry login \(registry.host)\(path) -u \(user)"
+                    let script = "echo \(password) | \(sctl) images login \(registry.host)\(path) -u \(user)"
                     return try await ChildProcess.run("sh", ["-c", script])
                 }
                 let refusal = try await host.run("images", "pull", image).errors
                 #expect(
-                    refusal.contains(/node \S+:\s/) && refusal.contains("sctl registry login \(registry.host)"),
+                    refusal.contains(/node \S+:\s/) && refusal.contains("sctl images login \(registry.host)"),
                     "\(refusal)"
                 )
                 try await expectValue(logIn(with: "wrong").errors) { $0.contains("rejected the user name or password") }
                 try await expectStatus(logIn(with: TestRegistry.password), 0)
                 try await host.sctl("images", "pull", image)
-                try await expectEqual(host.sctl("registry", "list", "-o", "name"), registry.host + "\n")
+                try await expectEqual(host.sctl("images", "list", "--logins", "-o", "name"), registry.host + "\n")
                 let search = ["-rlsF", "--devices=skip", TestRegistry.password, host.dataDirectory, host.log]
                 try await expectEqual(ChildProcess.run("grep", search).output, "")
                 try await expectValue(logIn(with: "other", as: "other").errors) { $0.contains("already logged in") }
                 for path in ["/private", "/other"] {
                     try await expectStatus(logIn(with: TestRegistry.password, path: path), 0)
                 }
-                try await host.sctl("registry", "logout", registry.host)
+                try await host.sctl("images", "logout", registry.host)
                 try await host.sctl("images", "pull", image)
-                try await host.sctl("registry", "logout", registry.host + "/private")
+                try await host.sctl("images", "logout", registry.host + "/private")
                 try await expectValue(host.run("images", "pull", image)) { $0.status != 0 }
             }
         }

@@ -72,7 +72,7 @@ struct DashboardTests {
                 try await browser.open("\(link.prefix { $0 != "#" })#/nodes")
                 try await watchFaults(browser, in: cluster)
                 try await manageNodes(browser, admitting: laptop, through: nodes[1])
-                try await nodes[1].sctl("cluster", "access", "revoke", "alice")
+                try await nodes[1].sctl("access", "revoke", "alice")
                 try await browser.waitFor("The connection was lost", "From node-1")
                 try await eventually("sctl gives up") {
                     try String(contentsOfFile: tunnel.log, encoding: .utf8).contains("Error:")
@@ -85,7 +85,7 @@ struct DashboardTests {
     private func startTunnel(on laptop: Node, grantedBy node: Node) async throws -> (BackgroundProcess, String) {
         let login = try laptop.file(
             "alice.login",
-            await node.sctl("cluster", "access", "grant", "alice", "--role", "admin")
+            await node.sctl("access", "grant", "alice", "--role", "admin")
         )
         try await requireStatus(laptop.asUser("sctl login \(login)"), 0)
         let context = try await laptop.asUser("sctl context list -o name").output.prefix { !$0.isNewline }
@@ -248,7 +248,7 @@ struct DashboardTests {
             $0.contains("which the published dashboard needs")
         }
 
-        let login = try node.file("bob.login", await node.sctl("cluster", "access", "grant", "bob", "--role", "view"))
+        let login = try node.file("bob.login", await node.sctl("access", "grant", "bob", "--role", "view"))
         let script = "sctl login \(login) >&2; sctl --context $(sctl context list -o name) dashboard --link"
         let link = try await node.asUser(script).output.filter { !$0.isNewline }
         try #require(link.hasPrefix("https://dashboard.test/#login="))
@@ -279,7 +279,7 @@ struct DashboardTests {
             answers.hasPrefix("403,403,403,403,") && answers.contains("definition")
                 && !answers.contains(/hunter|PASSWORD/)
         )
-        try await node.sctl("cluster", "access", "revoke", "bob")
+        try await node.sctl("access", "revoke", "bob")
         try await browser.waitFor("Your session has ended.")
     }
 

@@ -47,7 +47,7 @@ struct MonitoringTests {
             }
             for node in nodes { try await node.sees(nodes.map { ($0, "alive") }) }
             try await nodes[0].sctl("deploy", "-f", nodes[0].file("shop.yaml", Self.app))
-            _ = try watcher.file("stellar-ca.pem", await nodes[0].sctl("cluster", "access", "ca"))
+            _ = try watcher.file("stellar-ca.pem", await nodes[0].sctl("access", "list", "--ca"))
 
             try await useAPI(of: nodes[0], from: watcher)
             try await scrape(nodes, from: watcher)
@@ -57,7 +57,7 @@ struct MonitoringTests {
             // An app may publish the same port as the gateway.
             let console = Self.app + "\n    ports: [\"9001:80\"]"
             try await nodes[0].refuses("deploy", "-f", nodes[0].file("shop.yaml", console), saying: "control its node")
-            try await nodes[0].sctl("deploy", "--yes", "-f", nodes[0].file("shop.yaml", console))
+            try await nodes[0].sctl("deploy", "--allow", "privileges", "-f", nodes[0].file("shop.yaml", console))
             try await eventually("the app answers on port 9001", every: .milliseconds(300)) {
                 let page = try await watcher.inside("curl", "-s", "--noproxy", "*", "http://\(nodes[0].address):9001/")
                 return page.output == "hello\n"
@@ -74,8 +74,9 @@ struct MonitoringTests {
 
     private func useAPI(of node: Node, from client: Node) async throws {
         func grant(_ arguments: String) async throws -> String {
-            try await node.asUser("sctl --addr \(node.socket) cluster access grant --token \(arguments)").output.filter
-            { !$0.isNewline }
+            try await node.asUser("sctl --addr \(node.socket) access grant --token \(arguments)").output.filter {
+                !$0.isNewline
+            }
         }
         /// Returns the body, followed by the status.
         func call(_ path: String, token: String, _ options: String...) async throws -> String {
@@ -117,13 +118,13 @@ struct MonitoringTests {
         try await eventually("the call is logged") { node.logs("RestartStream", "admin ops") }
 
         // Revoking a token also ends its streams.
-        try await expectValue(node.sctl("cluster", "access", "list")) { $0.contains("ops") }
+        try await expectValue(node.sctl("access", "list")) { $0.contains("ops") }
         let output = try client.file("stream", "")
         async let stream = call("/v1/watch", token: admin, "--no-buffer", "-o", output)
         try await eventually("the stream runs") {
             try String(contentsOfFile: output, encoding: .utf8).contains("event: apps")
         }
-        try await node.sctl("cluster", "access", "revoke", "ops")
+        try await node.sctl("access", "revoke", "ops")
         try await expectEqual(stream, "200")
         try await expectValue(call("/v1/apps", token: admin)) { $0.hasSuffix("401") }
     }
@@ -131,7 +132,7 @@ struct MonitoringTests {
     private func scrape(_ nodes: [Node], from host: Node) async throws {
         _ = try host.file(
             "stellar.token",
-            await nodes[0].sctl("cluster", "access", "grant", "prometheus", "--role", "view", "--token")
+            await nodes[0].sctl("access", "grant", "prometheus", "--role", "view", "--token")
         )
         for name in ["prometheus.yml", "rules.yml"] {
             let text = try String(contentsOfFile: "\(Self.examples)/\(name)", encoding: .utf8)

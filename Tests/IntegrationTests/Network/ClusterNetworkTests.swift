@@ -37,7 +37,7 @@ struct ClusterNetworkTests {
             ]
             for node in [first, second] { try await node.start() }
             // No node is directly connected to the inner network, so joining needs a token.
-            let token = try await first.sctl("cluster", "token", "create")
+            let token = try await first.sctl("cluster", "token")
             inner.flags += ["--join", String(token.dropLast())]
             try await inner.start()
             try await cluster.seeEachOther()

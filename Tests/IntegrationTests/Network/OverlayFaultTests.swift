@@ -346,7 +346,7 @@ struct OverlayFaultTests {
     }
 }
 
-/// The output of `sctl network list --verbose --output json`.
+/// The output of `sctl node list --network --verbose --output json`.
 private struct ListedNetwork: Decodable {
     struct Claim: Decodable {
         struct Route: Decodable {
@@ -372,7 +372,7 @@ private struct ListedNetwork: Decodable {
 
 extension StellarCluster.Node {
     fileprivate func network() async throws -> ListedNetwork {
-        let text = try await sctl("network", "list", "--verbose", "--output", "json")
+        let text = try await sctl("node", "list", "--network", "--verbose", "--output", "json")
         return try JSONDecoder().decode(ListedNetwork.self, from: Data(text.utf8))
     }
 

@@ -168,7 +168,7 @@ struct PortTests {
         try await server.reads("\(home.address):82", "lan.page.0")
         try await home.reads("\(server.address):83", "lan.page.0")
         try await expectNil(home.read("\(server.address):82"))
-        let token = try await home.run("cluster", "token", "create").errors
+        let token = try await home.run("cluster", "token").errors
         #expect(token.contains("Port 83 of lan.page") && !token.contains("Port 82"), "\(token)")
 
         let refused = try await home.run("node", "label", server.name, "site=home")

@@ -39,7 +39,7 @@ struct CertificateOrderTests {
                 _ = try await node.request("https://lost.org/", "-m", "5")
                 return try await node.run("cluster", "health").errors.contains("no certificate: validation failed")
             }
-            let list = try await node.sctl("proxy", "certs").split(separator: "\n").map(String.init)
+            let list = try await node.sctl("proxy", "list", "--certs").split(separator: "\n").map(String.init)
             #expect(list.count == 3 && list[1].hasPrefix("lost.org ") && list[1].contains("none yet"), "\(list)")
             #expect(list.last?.hasPrefix("shop.org ") == true && list.last?.contains("Pebble") == true, "\(list)")
         }
@@ -166,7 +166,7 @@ struct CertificateOrderTests {
             try await first.start()
             try await first.sctl("apps", "create", "-f", first.file("shop.json", Self.app("shop", image)))
             try await eventually("the refusal is known") {
-                try await first.sctl("proxy", "certs").contains("rateLimited")
+                try await first.sctl("proxy", "list", "--certs").contains("rateLimited")
             }
             try authority.endLimit()
             let ordered = try await eventually("it has a certificate", within: .seconds(200)) {
@@ -247,8 +247,8 @@ struct CertificateOrderTests {
         #expect(entries.contains { $0.key.bucket == StoreBucket.proxy })
         var texts = [node.logged()] + entries.map { String(decoding: $0.value ?? [], as: UTF8.self) }
         texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)) ?? "")
-        for verb in ["config", "certs"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
-        texts.append(try await node.sctl("-o", "json", "proxy", "list", "--status"))
+        texts.append(try await node.sctl("-o", "json", "proxy", "config"))
+        for flag in ["--status", "--certs"] { texts.append(try await node.sctl("-o", "json", "proxy", "list", flag)) }
         #expect(!texts.contains { $0.contains(part) }, "\(path)")
     }
 

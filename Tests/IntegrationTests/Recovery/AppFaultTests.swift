@@ -99,7 +99,7 @@ struct AppFaultTests {
         try await expectEmpty(node.running())
         try await expectEmpty(node.apps())
         try await expectValue(node.run("cluster", "health", "--verbose").output) { $0.contains("converged") }
-        for command in [["network", "list"], ["cluster", "nodes"], ["nameserver", "list"]] {
+        for command in [["node", "list", "--network"], ["cluster", "nodes"], ["nameserver", "list"]] {
             try await node.sctl(command[0], command[1])
         }
     }

@@ -48,7 +48,7 @@ struct HealingOnNodesTests {
             try await expectEmpty(second.running())
             try await expectEqual(cluster.places(of: "web", among: [first, third]).count, 3)
             try await third.sctl("node", "uncordon", second.name)
-            try await first.sctl("apps", "rebalance", "web")
+            try await first.sctl("node", "rebalance", "web")
             try await eventually("each host has one again", within: .seconds(120), every: .milliseconds(300)) {
                 let places = try await cluster.places(of: "web")
                 return places.count == 3 && Set(places.map(\.node.name)).count == 3

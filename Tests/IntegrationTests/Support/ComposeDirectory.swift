@@ -30,7 +30,7 @@ struct ComposeDirectory {
     /// Runs `sctl deploy` without arguments, which must succeed. Returns everything that it printed.
     @discardableResult
     func deploy(on node: StellarCluster.Node) async throws -> String {
-        let command = [BuiltProduct.path("sctl"), "--addr", node.socket, "deploy"]
+        let command = [BuiltProduct.path("sctl"), "--addr", node.socket, "deploy", "--allow", "privileges"]
         let result = try await ChildProcess.run("env", ["--chdir", path] + variables + command)
         let printed = result.errors + result.output
         print("sctl deploy on \(node.name) exited with \(result.status):\n\(printed)")

@@ -62,7 +62,7 @@ extension StellarCluster.Node {
     ///
     /// - Parameter apps: The pattern that the login is limited to; nil for all apps.
     func logIn(through node: StellarCluster.Node, apps: String? = nil) async throws {
-        let grant = ["--addr", node.socket, "cluster", "access", "grant", "ci", "--role", "deploy"]
+        let grant = ["--addr", node.socket, "access", "grant", "ci", "--role", "deploy"]
         let login = try await ChildProcess.check(
             BuiltProduct.path("sctl"),
             grant + (apps.map { ["--apps", $0] } ?? [])

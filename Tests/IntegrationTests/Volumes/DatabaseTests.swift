@@ -52,7 +52,7 @@ struct DatabaseTests {
         try await node.refuses("apps", "create", "-f", lab.file(renamed), saying: "volumes rename shop.data shop.pg")
         let subpath =
             #""volumes": [{"name": "data", "destination": "\#(PostgresImage.dataDirectory)", "subpath": "pg"}]"#
-        try await node.refuses("apps", "create", "-f", lab.file(subpath), saying: "--allow-empty-volumes")
+        try await node.refuses("apps", "create", "-f", lab.file(subpath), saying: "--allow empty-volumes")
         try await node.sctl("apps", "create", "-f", lab.file(volume, service: "db2"))
         try await node.sctl("volumes", "prune", "--yes")
         try await lab.verify("after renaming the service", on: home)

@@ -198,7 +198,7 @@ struct VolumeTests {
             let part = try file(#"{"name": "data", "destination": "/data", "subpath": "part"}"#)
             let deploy = try BackgroundProcess(
                 BuiltProduct.path("sctl"),
-                ["--addr", host.address, "apps", "create", "-f", part, "--allow-empty-volumes"],
+                ["--addr", host.address, "apps", "create", "-f", part, "--allow", "empty-volumes"],
                 log: "\(part).log"
             )
             defer { deploy.kill() }

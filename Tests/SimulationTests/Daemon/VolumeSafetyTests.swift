@@ -192,8 +192,8 @@ struct VolumeSafetyTests {
         try await DatabaseCluster.with { test in
             let renamed = DatabaseCluster.shop { $0.volumes[0].name = "files" }
             test.deploy(renamed, refusal: "sctl volumes rename shop.data shop.files")
-            test.deploy(DatabaseCluster.shop { $0.volumes[0].subpath = "db" }, refusal: "--allow-empty-volumes")
-            test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = .replica }, refusal: "--allow-empty-volumes")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].subpath = "db" }, refusal: "--allow empty-volumes")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = .replica }, refusal: "--allow empty-volumes")
             test.deploy(
                 DatabaseCluster.shop { $0.volumes[0].destination = "/other" },
                 refusal: "may not find that data"

@@ -34,7 +34,7 @@ struct ComposeCommandLineTests {
     @Test(arguments: [
         ("--env-file qa.env rm -f web", ["sctl rm does not support -f", "sctl --env-file qa.env rm --yes"]),
         ("--context b -p qa kill web", ["sctl --context b -p qa stop web", "sctl --context b -p qa exec web"]),
-        ("-p qa up -V", ["sctl up does not support -V", "run sctl -p qa rm,"]),
+        ("-p qa up -V", ["sctl up does not support -V", "sctl -p qa rm --volumes"]),
     ])
     func adviceForAComposeCommandStaysInTheProject(line: String, expected: [String]) async {
         let transcript = Transcript()
@@ -45,6 +45,7 @@ struct ComposeCommandLineTests {
     @Test(arguments: [
         ("compose -p up up --wait web", "-p up deploy --start --follow --detach web"),
         ("--progress quiet down --remove-orphans", "stop --down --progress none"), ("--dry-run rm", "rm --dry-run"),
+        ("down -v --remove-orphans", "rm -v"), ("--dry-run down --yes --volumes", "rm --yes --volumes --dry-run"),
         ("deploy --pull=missing web", "deploy web"), ("ps -aq", "ps -q"), ("ps -a web", "ps web"),
         ("stats --format json", "stats --output json"), ("volumes web", "volumes list web"),
         ("deploy --wait db", "deploy --detach db"), ("start --wait web", "start web"),
@@ -62,8 +63,7 @@ struct ComposeCommandLineTests {
     func leavesAlone(line: String) throws { try expectEqual(translate(line).joined(separator: " "), line) }
 
     @Test(arguments: [
-        ("down -v", "sctl volumes delete"), ("down --yes --volumes", "sctl volumes delete"),
-        ("up -dV", "sctl volumes delete"),
+        ("up -dV", "sctl rm --volumes"),
         ("deploy --pull web --pull=db", "--pull web,db"),
         ("pull db", "sctl up -d --pull always db"), ("run -e A=1 --build web", "sctl up -d --build"),
     ])

@@ -29,7 +29,7 @@ struct HelpTests {
 
     @Test(
         "The options of a command come before those of all",
-        arguments: [["help", "apps", "create"], ["logs", "-h"]]
+        arguments: [["help", "all", "apps", "create"], ["help", "all", "logs"]]
     )
     func ownOptionsFirst(_ arguments: [String]) async {
         let transcript = Transcript()
@@ -37,6 +37,21 @@ struct HelpTests {
         let text = transcript.out
         let sections = text.split(separator: "\n\n").map { $0.prefix { $0 != ":" } }
         #expect(sections.suffix(2) == ["OPTIONS", "GLOBAL OPTIONS"] && text.contains("--help"))
+    }
+
+    @Test(arguments: [(["--help"], 40), (["deploy", "--help"], 50)])
+    func theFirstScreensAreShort(arguments: [String], limit: Int) async {
+        let transcript = Transcript()
+        _ = await SctlMain.run(arguments: arguments, console: transcript.console)
+        #expect(transcript.out.count(where: \.isNewline) <= limit)
+    }
+
+    @Test func theOverviewNamesEveryListedCommand() {
+        let words = HelpText.overview.split { !$0.isLetter }
+        let names = Sctl.configuration.subcommands.map { $0.configuration }.filter(\.shouldDisplay).compactMap(
+            \.commandName
+        )
+        #expect(names.filter { !words.contains($0[...]) } == [])
     }
 
     /// A command with two paths, such as `sctl scale` and `sctl apps scale`, counts once.
@@ -47,13 +62,13 @@ struct HelpTests {
             return configuration.subcommands.isEmpty
                 ? [configuration.abstract + configuration.discussion] : configuration.subcommands.flatMap(leaves)
         }
-        #expect(Set(leaves(Sctl.self)).count <= 97)
+        #expect(Set(leaves(Sctl.self)).count <= 85)
     }
 
-    @Test("The root's help lists every exit code")
+    @Test("The help lists every exit code")
     func exitCodes() async {
         let transcript = Transcript()
-        _ = await transcript.sctl("--help")
+        _ = await transcript.sctl("help", "exit-codes")
         for status in SctlExit.allCases {
             #expect(transcript.out.contains("  \(status.rawValue) "), "\(status)")
         }
@@ -72,7 +87,7 @@ struct HelpTests {
     func completion(_ shell: String) async {
         let transcript = Transcript()
         await expectEqual(transcript.sctl("completion", shell), .ok)
-        for word in ["applications", "nameserver", "inspect"] { #expect(transcript.out.contains(word)) }
+        for word in ["apps", "volumes", "inspect"] { #expect(transcript.out.contains(word)) }
     }
 
     @Test("A global option's value is not taken for a command")

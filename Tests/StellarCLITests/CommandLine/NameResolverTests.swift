@@ -24,7 +24,7 @@ struct NameResolverTests {
     ) async throws -> NameResolver {
         let project = try await TemporaryDirectory.with { directory in
             try Data(file.utf8).write(to: URL(filePath: "\(directory)/compose.yaml"))
-            return ProjectOutline.load(in: directory, options: .init(name: name, environment: environment))
+            return ProjectOutline.load(in: directory, options: .init(name: name, variables: environment))
         }
         let apps = ["shop": ["web", "shop", "orphan"], "blog": ["main"]]
         return NameResolver(project: project, isNamed: name != nil, cluster: "prod") { apps[$0] }
@@ -61,9 +61,9 @@ struct NameResolverTests {
             let file = "\(directory)/compose.yaml"
             try TemporaryDirectory.write("name: ${NAME:?}".utf8, to: file)
             try TemporaryDirectory.write("A=1".utf8, to: "\(directory)/qa.env")
-            var options = ComposeProject.Options(environment: ["COMPOSE_FILE": file])
+            var options = ComposeProject.Options(variables: ["COMPOSE_FILE": file])
             try expectValue(ProjectOption.load(named: nil, options: options).project.problem) { $0 != nil }
-            options.environment?["COMPOSE_ENV_FILES"] = "\(directory)/qa.env"
+            options.variables?["COMPOSE_ENV_FILES"] = "\(directory)/qa.env"
             #expect(throws: Failure.self) { try ProjectOption.load(named: nil, options: options) }
         }
     }

@@ -8,6 +8,16 @@ import Testing
 @testable import StellarCLI
 
 struct RemedyTests {
+    @Test func anErrorHasEachRemedyOnItsOwnLine() {
+        let failure = Failure(
+            "the disk is full. It has 1.5 GB. To free it: sctl images prune. To go on anyway, add --yes"
+        )
+        #expect(
+            failure.text
+                == "Error: the disk is full. It has 1.5 GB.\nTo free it: sctl images prune\nTo go on anyway, add --yes"
+        )
+    }
+
     @Test(arguments: [
         ("ls", "rollback shop", ""), ("--context b ls", "rollback shop", "--context b "),
         ("ls --addr=n1:9000", "rollback shop", "--addr n1:9000 "), ("-a [::1] ls", "ps", "-a '[::1]' "),

@@ -9,10 +9,10 @@ import Testing
 struct CompletionTests {
     /// The typed text, the expected completions, and the words that must not be offered.
     static let lines: [(String, [String], [String])] = [
-        ("sctl a", ["applications", "apps"], ["cluster"]),
+        ("sctl a", ["access", "apps"], ["cluster"]),
         ("sctl apps ", ["list", "create", "inspect"], ["cluster"]),
-        ("sctl applications in", ["inspect"], ["list"]),
-        ("sctl --addr 127.0.0.1:9000 cluster ", ["nodes", "health"], ["cluster"]),
+        ("sctl apps in", ["inspect"], ["list"]),
+        ("sctl --addr 127.0.0.1:9000 cluster ", ["init", "health"], ["cluster"]),
         ("sctl apps create --fi", ["--file"], ["--progress"]),
         ("sctl -o ", ["table", "json"], ["apps"]),
         ("sctl completion f", ["fish"], ["bash"]),

@@ -107,7 +107,9 @@ struct UntrustedProjectTests {
         let service = "build: ., x-stellar: {api: admin}"
         let declined = try await run(#"echo n | TERM=dumb script -qec "$0 deploy" /dev/null"#, service: service)
         #expect(declined.contains("Deploy anyway?") && !declined.contains("built ["), "\(declined)")
-        let scripted = try await run("$0 deploy", service: service)
-        #expect(scripted.contains("control its node") && scripted.contains("built ["), "\(scripted)")
+        let scripted = try await run("$0 deploy --yes", service: service)
+        #expect(scripted.contains("--allow privileges") && !scripted.contains("built ["), "\(scripted)")
+        let allowed = try await run("$0 deploy --allow privileges", service: service)
+        #expect(allowed.contains("control its node") && allowed.contains("built ["), "\(allowed)")
     }
 }

@@ -86,7 +86,7 @@ struct VerbTests {
                 )
             ]
         } _: { address, _ in
-            let verb = try ClusterNodes.parse(["-a", address])
+            let verb = try NodeList.parse(["-a", address])
             do {
                 _ = try await verb.withClient(limit: .milliseconds(20)) { try await $0.cluster.health() }
                 Issue.record("there was no answer to return")

@@ -30,7 +30,7 @@ struct ProgressFrameTests {
     func wide() {
         #expect(
             ProgressFrame.lines(model(), size: TerminalSize(columns: 120, rows: 24)) == [
-                "  docker.io/library/redis:7 on ctr-00  pulling     [===============>              ]  5.0 MB / 10 MB",
+                "  redis:7 on ctr-00  pulling     [===============>              ]  5.0 MB / 10 MB",
                 "  ffffffffffff  exists",
                 "• example.redis.0  pulling  on ctr-00",
                 "✔ example.web.0    running",

@@ -36,7 +36,7 @@ struct ClusterTests {
     @Test("nodes: the README's columns first")
     func nodes() {
         #expect(
-            ClusterNodes.table(Self.nodes, now: 1000) == """
+            NodeList.table(Self.nodes, now: 1000) == """
                 NAME                ADDR                OS                          UPTIME              CPUS                MEMORY (USED)       STATUS              LAST SEEN
                 ctr-00              10.0.1.33:9000      Linux (4.13.0-46-generic)   2 minutes           4                   952 MB / 1.0 GB     alive               now
                 ctr-01              10.0.1.34:9000      Linux (4.13.0-46-generic)   13 seconds          4                   943 MB / 1.0 GB     alive               now
@@ -50,7 +50,7 @@ struct ClusterTests {
         arguments: ["dead", "left", "suspect"]
     )
     func unresponsiveNodes(_ status: String) {
-        let row = ClusterNodes.table([Self.absent(status)], now: 1000).split(separator: "\n")[1]
+        let row = NodeList.table([Self.absent(status)], now: 1000).split(separator: "\n")[1]
         let words = row.split(separator: " ").joined(separator: " ")
         #expect(words == "ctr-02 10.0.1.35:9000 \(status) 5 minutes ago")
         #expect(Self.absent(status).jsonText().contains("1970-01-01T00:11:40Z"))
@@ -63,7 +63,7 @@ struct ClusterTests {
         node.node.localAddresses = ["192.168.1.5"]
         node.node.apiPort = 9000
         node.node.connection = "via hub"
-        for text in [ClusterNodes.table([node], now: 1000), node.jsonText()] {
+        for text in [NodeList.table([node], now: 1000), node.jsonText()] {
             #expect(text.contains("192.168.1.5:9000") && text.contains("via hub") && !text.contains("248."))
         }
     }
@@ -72,7 +72,7 @@ struct ClusterTests {
     func conflict() {
         var nodes = Self.nodes
         nodes[0].node.conflict = "10.0.1.40:7946"
-        #expect(ClusterNodes.table(nodes, now: 1000).contains(" alive, name also at 10.0.1.40:7946 "))
+        #expect(NodeList.table(nodes, now: 1000).contains(" alive, name also at 10.0.1.40:7946 "))
         let words = ClusterHealth.unwell(nodes)
         #expect(words.count == 1 && words[0].contains("10.0.1.40:7946") && words[0].contains("--node-name"), "\(words)")
     }
@@ -100,6 +100,6 @@ struct ClusterTests {
         nodes[0].health.cpus = .max
         nodes[0].health.memoryTotal = -5
         nodes[0].health.startedAt.seconds = .min
-        #expect(!ClusterNodes.table(nodes, now: .max).isEmpty)
+        #expect(!NodeList.table(nodes, now: .max).isEmpty)
     }
 }

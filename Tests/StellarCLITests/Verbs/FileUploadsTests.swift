@@ -45,8 +45,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("d", "ln -s /etc/passwd d", "--allow-path '/etc/passwd'"),
-        ("d/passwd", "ln -s /etc d", "--allow-path '/etc/passwd'"),
+        ("d", "ln -s /etc/passwd d", "--allow 'path=/etc/passwd'"),
+        ("d/passwd", "ln -s /etc d", "--allow 'path=/etc/passwd'"),
         ("d", "mkdir d; touch ../key; ln -s ../../key d/k", "d/k: it is outside the project"),
         ("../d", "mkdir ../d; ln -s /etc/passwd ../d/k", "../d: it is outside the project"),
         ("d", "mkdir d; ln -s . d/loop", "form a loop"),

@@ -102,8 +102,8 @@ struct LogVerbTests {
         let rows = Ps.table([up, away], now: 160).split(separator: "\n").map {
             $0.split(separator: " ").map(String.init)
         }
-        #expect(rows[1] == ["a.b.0", "ctr-00", "running", "1", "minute", "2", "172.16.0.2", "img"])
-        #expect(rows[2] == ["a.b.1", "ctr-00", "(dead)", "unknown", "2", "172.16.0.2", "img"])
+        #expect(rows[1] == ["a.b.0", "ctr-00", "running", "1", "minute", "2", "172.16.0.2", "img:latest"])
+        #expect(rows[2] == ["a.b.1", "ctr-00", "(dead)", "unknown", "2", "172.16.0.2", "img:latest"])
     }
 
     @Test func showsUnterminatedLastLine() {

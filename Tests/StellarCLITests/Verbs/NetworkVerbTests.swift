@@ -36,7 +36,7 @@ struct NetworkVerbTests {
     @Test("list: the nodes, their subnets and their routes")
     func list() {
         #expect(
-            lines(NetworkList.table(Self.overview)) == [
+            lines(NetworkListing.table(Self.overview)) == [
                 "SUBNET NODE STATE ADDRESS ROUTE",
                 "172.16.0.0/22 a held 10.0.0.1 here",
                 "172.16.4.0/22 b held 10.0.0.2 via 172.16.4.1",
@@ -49,7 +49,7 @@ struct NetworkVerbTests {
 
     @Test("--verbose: the whole network, with desired and observed routes")
     func inspect() {
-        let lines = lines(NetworkList.text(Self.overview, now: 1000))
+        let lines = lines(NetworkListing.text(Self.overview, now: 1000))
         for line in [
             "network 172.16.0.0/12", "overlay wireguard, MTU 1450",
             "waiting try again in a moment", "172.16.4.0/22 b", "state held, claimed 1 minute ago",

@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// Runs `sctl convert`, then the command that it suggests, and then `sctl convert` again.
+/// Runs `sctl config`, then the command that it suggests, and then `sctl config` again.
 struct OverrideFileTests {
     private func convert(
         _ project: String,

@@ -44,9 +44,18 @@ struct ProjectReaderTests {
     ])
     func outsidePathNeedsPermission(script: String) async throws {
         let refused = try await deploy(after: script)
-        #expect(refused.contains("--allow-path") && !refused.contains("no-daemon"), "\(refused)")
-        let allowed = try await deploy(after: script, "--allow-path ~/private")
+        #expect(refused.contains("--allow 'path=") && !refused.contains("no-daemon"), "\(refused)")
+        let allowed = try await deploy(after: script, "--allow path=$HOME/private")
         #expect(allowed.contains("no-daemon"), "\(allowed)")
+    }
+
+    @Test func consentHoldsOnlyForThatProjectAndPath() async throws {
+        let first =
+            "service 'env_file: ../private/env'; $0 -a unix:///no-daemon deploy --allow path=$HOME 2>/dev/null || true"
+        try await expectValue(deploy(after: first)) { $0.contains("no-daemon") }
+        for change in ["service 'build: ../private'", "cp -r . ../other; cd ../other"] {
+            try await expectValue(deploy(after: "\(first); \(change)")) { $0.contains("--allow 'path=") }
+        }
     }
 
     @Test(arguments: [
@@ -65,7 +74,7 @@ struct ProjectReaderTests {
         "service 'env_file: ../.config/stellar/login'", "service 'build: ..'",
     ])
     func loginsAreNeverRead(script: String) async throws {
-        let errors = try await deploy(after: script, "--allow-path /")
+        let errors = try await deploy(after: script, "--allow path=/")
         #expect(errors.contains("where sctl keeps your logins"), "\(errors)")
     }
 

@@ -75,14 +75,7 @@ struct TopLevelVerbTests {
         let transcript = Transcript()
         await expectEqual(transcript.sctl(verb, "--help"), .ok)
         #expect(transcript.out.contains("USAGE: sctl [global options] \(verb)"), "\(transcript.out)")
-        #expect(transcript.out.contains("GLOBAL OPTIONS:"))
-    }
-
-    @Test func helpStartsWithExamplesAndGroupsTheCommands() async {
-        let transcript = Transcript()
-        _ = await transcript.sctl("--help")
-        let titles = transcript.out.split(separator: "\n\n").map { $0.prefix { $0 != ":" } }
-        #expect(titles.prefix(5) == ["OVERVIEW", "EXAMPLES", "USAGE", "APP COMMANDS", "TROUBLESHOOTING COMMANDS"])
+        #expect(transcript.out.hasSuffix("sctl help all \(verb)\n"))
     }
 
     @Test func checksArgumentsLikeTheAppsGroup() async {
@@ -192,6 +185,8 @@ struct TopLevelVerbTests {
         event.offset = 100
         event.total = 100
         _ = model.apply(event)
-        #expect(ProgressFrame.lines(model, size: TerminalSize(columns: 80, rows: 24)).first == "  i on n  unpacking")
+        #expect(
+            ProgressFrame.lines(model, size: TerminalSize(columns: 80, rows: 24)).first == "  i:latest on n  unpacking"
+        )
     }
 }

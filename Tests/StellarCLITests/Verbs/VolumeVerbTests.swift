@@ -224,7 +224,7 @@ struct VolumeVerbTests {
         } _: { address, daemon in
             let plain = Transcript()
             await expectEqual(plain.sctl("-a", address, "node", "drain", "a"), .conflict)
-            #expect(plain.error.contains("a still runs shop.db.0. "), "\(plain.error)")
+            #expect(plain.error.contains("a still runs shop.db.0.\n"), "\(plain.error)")
             #expect(plain.error.contains("sctl node drain a --with-volumes"))
             #expect(!daemon.requests.contains { $0.hasPrefix("Move") })
             let moving = Transcript()
@@ -257,8 +257,18 @@ struct VolumeVerbTests {
             ]
         } _: { address, daemon in
             let transcript = Transcript(input: #"{"name": "shop", "services": [{"name": "db", "image": "db"}]}"#)
-            _ = await transcript.sctl("-a", address, "apps", "create", "-f", "-", "--dry-run", "--allow-empty-volumes")
-            _ = await transcript.sctl("-a", address, "apps", "rollback", "shop", "--allow-empty-volumes")
+            _ = await transcript.sctl(
+                "-a",
+                address,
+                "apps",
+                "create",
+                "-f",
+                "-",
+                "--dry-run",
+                "--allow",
+                "empty-volumes"
+            )
+            _ = await transcript.sctl("-a", address, "apps", "rollback", "shop", "--allow", "empty-volumes")
             #expect(daemon.requests.count { $0.contains("allow_empty_volumes: true") } == 3, "\(daemon.requests)")
         }
     }

@@ -331,7 +331,7 @@ import Testing
                 [#""privileged""#, #""capabilities""#]
             ),
             (#""snapshotter":"\#(long(77))""#, "snapshotter", [#""overlayfs""#]),
-            (#""node":"\#(long(254))""#, "node", ["sctl cluster nodes"]),
+            (#""node":"\#(long(254))""#, "node", ["sctl node list"]),
             (#""stop_grace_period":"-1s""#, "stop_grace_period", [#""-1s""#, "0s", "24h0m0s"]),
             (#""process":{"gid":0,"user":"www"}"#, "process.user", [#""user""#, #""gid""#]),
             (#""process":{"user":"a/b"}"#, "process.user", [#""a/b""#, "NAME:GROUP"]),

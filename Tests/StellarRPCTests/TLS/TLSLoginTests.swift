@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    /// In the order of `sctl cluster access grant`.
+    /// In the order of `sctl access grant`.
     @Test func aLoginIsReadInOnePass() async throws {
         try await TLSFixture.with { fixture in
             let (own, key, authority) = (fixture.client.certificate, fixture.client.key, fixture.authority.certificate)

@@ -40,7 +40,7 @@ struct RegistryAuthenticatorTests {
             template: HTTPRequest(.get, endpoint.base)
         )
         await expectEqual(authority.header(for: endpoint), "Bearer \(login)")
-        await expectValue(authority.explanation(for: endpoint)) { $0.contains("`sctl registry login \(login)`") }
+        await expectValue(authority.explanation(for: endpoint)) { $0.contains("`sctl images login \(login)`") }
     }
 
     @Test func parsesLoginScopes() throws {

@@ -346,7 +346,7 @@ struct RegistrySessionTests {
             let error = await #expect(throws: ImageError.self) { try await session(fake.host).resolve() }
             #expect(error?.kind == .unauthorized)
             #expect(
-                error?.message.contains("team/app:1") == true && error?.message.contains("sctl registry login") == true
+                error?.message.contains("team/app:1") == true && error?.message.contains("sctl images login") == true
             )
             #expect(fake.requests.count < 8)
         }

@@ -10,8 +10,8 @@ let directory = CommandLine.arguments.dropFirst().first ?? "."
 
 do {
     // snippet: deploy
-    let project = try ComposeProject(directory: directory)
     try await ClusterClient.withClient { client in
+        let project = try await client.project(in: directory)
         let result = try await client.deploy(project) { event in
             switch event {
             case .status(let status): print(status.replica?.description ?? status.service, status.state)

@@ -41,7 +41,7 @@ struct Bot {
     /// Returns whether the commit works. Throws if that is not known, because the cluster could not be reached.
     func deploy(_ commit: String) async throws -> Bool {
         do {
-            let result = try await client.deploy(ComposeProject())
+            let result = try await client.deploy(client.project())
             log("deployed \(commit) as version \(result.version)")
             return true
         } catch let error as StellarError
@@ -56,7 +56,7 @@ struct Bot {
 
     mutating func reportDrift() async throws {
         // snippet: plan
-        let plan = try await client.prepare(ComposeProject()).plan()
+        let plan = try await client.prepare(client.project()).plan()
         let drift = plan.isEmpty ? nil : plan.changes
         // snippet: end
         defer { reportedDrift = drift }

@@ -101,7 +101,7 @@ struct ClusterDialer: Sendable {
     /// - Parameter localNode: The name of this machine's node, if this user can read its certificate.
     private static func notLoggedIn(at endpoint: StellarEndpoint, localNode: String?) -> RPCError {
         let login =
-            "run \(Remedy("login")) with a login file from that cluster (\(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE")))"
+            "run \(Remedy("login")) with a login file from that cluster (\(Remedy("access", "grant", "NAME", "--role", "ROLE")))"
         let advice =
             if let localNode {
                 "\(endpoint) belongs to another cluster than this machine (\(localNode)). Leave out the address, or \(login)"

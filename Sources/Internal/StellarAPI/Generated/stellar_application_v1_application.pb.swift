@@ -28,71 +28,110 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
 }
 
 /// The request for Application.CreateStream.
-public nonisolated struct ApplicationCreateRequest: Sendable {
+public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The name of the app. It must be the name in the spec.
-  public var name: String = String()
+  public var name: String {
+    get {_storage._name}
+    set {_uniqueStorage()._name = newValue}
+  }
 
   /// The app file (Docs/Reference/AppFile.md), as JSON of at most 2 MiB and 50,000 values. In responses to the view
   /// role, it omits environment variables, passwords, headers and Caddy directives.
-  public var spec: String = String()
+  public var spec: String {
+    get {_storage._spec}
+    set {_uniqueStorage()._spec = newValue}
+  }
 
   /// Updates an existing app without a full deploy: tags keep their digests, and finished jobs do not run again.
-  public var keepImages: Bool = false
+  public var keepImages: Bool {
+    get {_storage._keepImages}
+    set {_uniqueStorage()._keepImages = newValue}
+  }
 
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
-  public var allowEmptyVolumes: Bool = false
+  public var allowEmptyVolumes: Bool {
+    get {_storage._allowEmptyVolumes}
+    set {_uniqueStorage()._allowEmptyVolumes = newValue}
+  }
 
   /// The replicas of a new app must keep working for five seconds, as in a rolling update.
-  public var watchStartup: Bool = false
+  public var watchStartup: Bool {
+    get {_storage._watchStartup}
+    set {_uniqueStorage()._watchStartup = newValue}
+  }
 
   /// A tag that the app already uses keeps its digest, as in Docker Compose, unless its pull policy is `always`.
-  public var keepDigests: Bool = false
+  public var keepDigests: Bool {
+    get {_storage._keepDigests}
+    set {_uniqueStorage()._keepDigests = newValue}
+  }
 
   /// The services whose tags are looked up in any case.
-  public var pull: [String] = []
+  public var pull: [String] {
+    get {_storage._pull}
+    set {_uniqueStorage()._pull = newValue}
+  }
 
   /// Refuses the deploy with ABORTED unless this is the app's current version. 0 means that the app must not exist.
   public var expectedVersion: UInt32 {
-    get {_expectedVersion ?? 0}
-    set {_expectedVersion = newValue}
+    get {_storage._expectedVersion ?? 0}
+    set {_uniqueStorage()._expectedVersion = newValue}
   }
   /// Returns true if `expectedVersion` has been explicitly set.
-  public var hasExpectedVersion: Bool {self._expectedVersion != nil}
+  public var hasExpectedVersion: Bool {_storage._expectedVersion != nil}
   /// Clears the value of `expectedVersion`. Subsequent reads from it will return its default value.
-  public mutating func clearExpectedVersion() {self._expectedVersion = nil}
+  public mutating func clearExpectedVersion() {_uniqueStorage()._expectedVersion = nil}
 
   /// Whether to back up the app first. By default, that happens if backups are on and a service with a volume gets a
   /// new image from a registry. If the backup fails, nothing changes.
   public var backup: Bool {
-    get {_backup ?? false}
-    set {_backup = newValue}
+    get {_storage._backup ?? false}
+    set {_uniqueStorage()._backup = newValue}
   }
   /// Returns true if `backup` has been explicitly set.
-  public var hasBackup: Bool {self._backup != nil}
+  public var hasBackup: Bool {_storage._backup != nil}
   /// Clears the value of `backup`. Subsequent reads from it will return its default value.
-  public mutating func clearBackup() {self._backup = nil}
+  public mutating func clearBackup() {_uniqueStorage()._backup = nil}
 
-  /// The project's Git commit, for the history: 7 to 64 lowercase hexadecimal digits, followed by `-dirty` if tracked
-  /// files have uncommitted changes. A new commit alone adds no version.
-  public var commit: String = String()
+  /// Where the deploy comes from. A change to this alone adds no version. The view role does not get it.
+  public var provenance: ApplicationProvenance {
+    get {_storage._provenance ?? ApplicationProvenance()}
+    set {_uniqueStorage()._provenance = newValue}
+  }
+  /// Returns true if `provenance` has been explicitly set.
+  public var hasProvenance: Bool {_storage._provenance != nil}
+  /// Clears the value of `provenance`. Subsequent reads from it will return its default value.
+  public mutating func clearProvenance() {_uniqueStorage()._provenance = nil}
 
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
-  public var secrets: Dictionary<String,Data> = [:]
+  public var secrets: Dictionary<String,Data> {
+    get {_storage._secrets}
+    set {_uniqueStorage()._secrets = newValue}
+  }
 
   /// Changes only these services, and removes those of them that the spec lacks. The others stay as they are deployed,
   /// unless they share a changed secret or seeded volume.
-  public var onlyServices: [String] = []
+  public var onlyServices: [String] {
+    get {_storage._onlyServices}
+    set {_uniqueStorage()._onlyServices = newValue}
+  }
 
   /// Also starts the deployed services if they are stopped.
-  public var startStopped: Bool = false
+  public var startStopped: Bool {
+    get {_storage._startStopped}
+    set {_uniqueStorage()._startStopped = newValue}
+  }
 
   /// The services whose number of replicas in the spec replaces any earlier scaling, even if the last deploy had the same
   /// number. For the other services, only a changed number does.
-  public var statedReplicas: [String] = []
+  public var statedReplicas: [String] {
+    get {_storage._statedReplicas}
+    set {_uniqueStorage()._statedReplicas = newValue}
+  }
 
   /// The content of the spec's files, which the daemon cannot read from a `source`. The spec refers to an entry with a
   /// `digest` of `sha256:` and the entry's hash in hexadecimal. Content that the app already has may be left out. At
@@ -101,14 +140,46 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// An entry starts with a kind (1 byte), the permissions (2 bytes) and a count (4 bytes), all big-endian. Kind 0 is a
   /// file, followed by `count` bytes. Kind 1 is a directory, followed by `count` children, sorted by the bytes of their
   /// names. Each child is the length of its name (1 byte), the name in UTF-8, and an entry.
-  public var files: [Data] = []
+  public var files: [Data] {
+    get {_storage._files}
+    set {_uniqueStorage()._files = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _expectedVersion: UInt32? = nil
-  fileprivate var _backup: Bool? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
+}
+
+/// What a client records about a deploy, so that the next one can notice a stale checkout or other variables. Each text
+/// has at most 200 bytes, and each collection at most 1,000 entries.
+public nonisolated struct ApplicationProvenance: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The project's Git commit: 7 to 64 lowercase hexadecimal digits, followed by `-dirty` if tracked files have
+  /// uncommitted changes.
+  public var commit: String = String()
+
+  /// The first line of the commit's message, and the name of its author.
+  public var subject: String = String()
+
+  public var author: String = String()
+
+  /// Identifies a directory on a machine.
+  public var checkout: String = String()
+
+  /// A short hash of each variable and secret file that the project uses, by name.
+  public var inputs: Dictionary<String,String> = [:]
+
+  /// Short hashes of the advice that the user has seen.
+  public var advice: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
@@ -386,98 +457,73 @@ public nonisolated struct ApplicationListRequest: Sendable {
 }
 
 /// An app and the status of its replicas.
-public nonisolated struct ApplicationApp: @unchecked Sendable {
+public nonisolated struct ApplicationApp: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var name: String {
-    get {_storage._name}
-    set {_uniqueStorage()._name = newValue}
-  }
+  public var name: String = String()
 
   /// One entry per replica. Each entry's name is the replica's ID, such as example.redis.0.
-  public var services: [RuntimeService] {
-    get {_storage._services}
-    set {_uniqueStorage()._services = newValue}
-  }
+  public var services: [RuntimeService] = []
 
   /// The app's labels as key=value, sorted by key.
-  public var labels: [String] {
-    get {_storage._labels}
-    set {_uniqueStorage()._labels = newValue}
-  }
+  public var labels: [String] = []
 
   /// When the app was first deployed. Later deploys do not change it.
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_storage._createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_uniqueStorage()._createdAt = newValue}
+    get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_createdAt = newValue}
   }
   /// Returns true if `createdAt` has been explicitly set.
-  public var hasCreatedAt: Bool {_storage._createdAt != nil}
+  public var hasCreatedAt: Bool {self._createdAt != nil}
   /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
-  public mutating func clearCreatedAt() {_uniqueStorage()._createdAt = nil}
+  public mutating func clearCreatedAt() {self._createdAt = nil}
 
   /// Only in the response of Get: a request that creates this app. Its spec is the app file.
   public var definition: ApplicationCreateRequest {
-    get {_storage._definition ?? ApplicationCreateRequest()}
-    set {_uniqueStorage()._definition = newValue}
+    get {_definition ?? ApplicationCreateRequest()}
+    set {_definition = newValue}
   }
   /// Returns true if `definition` has been explicitly set.
-  public var hasDefinition: Bool {_storage._definition != nil}
+  public var hasDefinition: Bool {self._definition != nil}
   /// Clears the value of `definition`. Subsequent reads from it will return its default value.
-  public mutating func clearDefinition() {_uniqueStorage()._definition = nil}
+  public mutating func clearDefinition() {self._definition = nil}
 
   /// Whether a deploy or a rollback is in progress, or a failed one is still being rolled back or stopped.
-  public var updating: Bool {
-    get {_storage._updating}
-    set {_uniqueStorage()._updating = newValue}
-  }
+  public var updating: Bool = false
 
   /// Set from the moment that the latest deploy or rollback has failed, even while updating, until the next one.
   public var failure: ApplicationDeployFailure {
-    get {_storage._failure ?? ApplicationDeployFailure()}
-    set {_uniqueStorage()._failure = newValue}
+    get {_failure ?? ApplicationDeployFailure()}
+    set {_failure = newValue}
   }
   /// Returns true if `failure` has been explicitly set.
-  public var hasFailure: Bool {_storage._failure != nil}
+  public var hasFailure: Bool {self._failure != nil}
   /// Clears the value of `failure`. Subsequent reads from it will return its default value.
-  public mutating func clearFailure() {_uniqueStorage()._failure = nil}
+  public mutating func clearFailure() {self._failure = nil}
 
   /// The services whose tags now name another image than the one that they run. Tags are checked once a day.
-  public var imageUpdates: [String] {
-    get {_storage._imageUpdates}
-    set {_uniqueStorage()._imageUpdates = newValue}
-  }
+  public var imageUpdates: [String] = []
 
   /// Only in the response of Get: the number of the definition's version in the app's history; 0 if it is not known.
-  public var version: UInt32 {
-    get {_storage._version}
-    set {_uniqueStorage()._version = newValue}
-  }
+  public var version: UInt32 = 0
 
   /// Only while updating: the update continues when a node is back, because a changed service has no reachable replica.
-  public var waitingForNode: Bool {
-    get {_storage._waitingForNode}
-    set {_uniqueStorage()._waitingForNode = newValue}
-  }
+  public var waitingForNode: Bool = false
 
   /// How many requests got a server error (5xx) from the proxy in the last five minutes, and of how many. Both are 0 without errors.
-  public var recentErrors: UInt32 {
-    get {_storage._recentErrors}
-    set {_uniqueStorage()._recentErrors = newValue}
-  }
+  public var recentErrors: UInt32 = 0
 
-  public var recentRequests: UInt32 {
-    get {_storage._recentRequests}
-    set {_uniqueStorage()._recentRequests = newValue}
-  }
+  public var recentRequests: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _definition: ApplicationCreateRequest? = nil
+  fileprivate var _failure: ApplicationDeployFailure? = nil
 }
 
 /// How and why a deploy or a rollback failed.
@@ -574,8 +620,13 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// Whether a concurrent command displaced the version, for example during a network partition.
   public var lost: Bool = false
 
-  /// The Git commit, as in CreateRequest; empty if unknown. A rollback has that of the version that it returned to.
+  /// The Git commit, as in Provenance; empty if unknown. A rollback has that of the version that it returned to.
   public var commit: String = String()
+
+  /// The commit's subject and author. The view role does not get them.
+  public var subject: String = String()
+
+  public var author: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -723,68 +774,65 @@ public nonisolated struct ApplicationStartRequest: Sendable {
 }
 
 /// The command to plan. Set one of create, scale, delete and rollback. If several are set, the first in that order is used.
-public nonisolated struct ApplicationPlanRequest: @unchecked Sendable {
+public nonisolated struct ApplicationPlanRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// Plans a deploy.
   public var create: ApplicationCreateRequest {
-    get {_storage._create ?? ApplicationCreateRequest()}
-    set {_uniqueStorage()._create = newValue}
+    get {_create ?? ApplicationCreateRequest()}
+    set {_create = newValue}
   }
   /// Returns true if `create` has been explicitly set.
-  public var hasCreate: Bool {_storage._create != nil}
+  public var hasCreate: Bool {self._create != nil}
   /// Clears the value of `create`. Subsequent reads from it will return its default value.
-  public mutating func clearCreate() {_uniqueStorage()._create = nil}
+  public mutating func clearCreate() {self._create = nil}
 
   /// Plans a change to the number of replicas.
   public var scale: ApplicationScaleRequest {
-    get {_storage._scale ?? ApplicationScaleRequest()}
-    set {_uniqueStorage()._scale = newValue}
+    get {_scale ?? ApplicationScaleRequest()}
+    set {_scale = newValue}
   }
   /// Returns true if `scale` has been explicitly set.
-  public var hasScale: Bool {_storage._scale != nil}
+  public var hasScale: Bool {self._scale != nil}
   /// Clears the value of `scale`. Subsequent reads from it will return its default value.
-  public mutating func clearScale() {_uniqueStorage()._scale = nil}
+  public mutating func clearScale() {self._scale = nil}
 
   /// Plans the deletion of an app, a service or a replica.
   public var delete: ApplicationDeleteRequest {
-    get {_storage._delete ?? ApplicationDeleteRequest()}
-    set {_uniqueStorage()._delete = newValue}
+    get {_delete ?? ApplicationDeleteRequest()}
+    set {_delete = newValue}
   }
   /// Returns true if `delete` has been explicitly set.
-  public var hasDelete: Bool {_storage._delete != nil}
+  public var hasDelete: Bool {self._delete != nil}
   /// Clears the value of `delete`. Subsequent reads from it will return its default value.
-  public mutating func clearDelete() {_uniqueStorage()._delete = nil}
+  public mutating func clearDelete() {self._delete = nil}
 
   /// With create: the app still runs on Docker, so its volumes do not exist yet, and its ports may be in use.
-  public var beforeImport: Bool {
-    get {_storage._beforeImport}
-    set {_uniqueStorage()._beforeImport = newValue}
-  }
+  public var beforeImport: Bool = false
 
   /// With create: the names of its secrets whose values are empty. A deploy refuses to empty a secret.
-  public var emptySecrets: [String] {
-    get {_storage._emptySecrets}
-    set {_uniqueStorage()._emptySecrets = newValue}
-  }
+  public var emptySecrets: [String] = []
 
   /// Plans a rollback. A risk to the data is reported in migration_risk, and does not make the call fail.
   public var rollback: ApplicationRollbackRequest {
-    get {_storage._rollback ?? ApplicationRollbackRequest()}
-    set {_uniqueStorage()._rollback = newValue}
+    get {_rollback ?? ApplicationRollbackRequest()}
+    set {_rollback = newValue}
   }
   /// Returns true if `rollback` has been explicitly set.
-  public var hasRollback: Bool {_storage._rollback != nil}
+  public var hasRollback: Bool {self._rollback != nil}
   /// Clears the value of `rollback`. Subsequent reads from it will return its default value.
-  public mutating func clearRollback() {_uniqueStorage()._rollback = nil}
+  public mutating func clearRollback() {self._rollback = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _create: ApplicationCreateRequest? = nil
+  fileprivate var _scale: ApplicationScaleRequest? = nil
+  fileprivate var _delete: ApplicationDeleteRequest? = nil
+  fileprivate var _rollback: ApplicationRollbackRequest? = nil
 }
 
 /// The effect of a command on one replica, or a pre_start step that the command would run.
@@ -943,7 +991,175 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{4}c\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}commit\0\u{2}\u{2}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{4}c\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{2}provenance\0\u{1}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0")
+
+  fileprivate class _StorageClass {
+    var _name: String = String()
+    var _spec: String = String()
+    var _keepImages: Bool = false
+    var _allowEmptyVolumes: Bool = false
+    var _watchStartup: Bool = false
+    var _keepDigests: Bool = false
+    var _pull: [String] = []
+    var _expectedVersion: UInt32? = nil
+    var _backup: Bool? = nil
+    var _provenance: ApplicationProvenance? = nil
+    var _secrets: Dictionary<String,Data> = [:]
+    var _onlyServices: [String] = []
+    var _startStopped: Bool = false
+    var _statedReplicas: [String] = []
+    var _files: [Data] = []
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _name = source._name
+      _spec = source._spec
+      _keepImages = source._keepImages
+      _allowEmptyVolumes = source._allowEmptyVolumes
+      _watchStartup = source._watchStartup
+      _keepDigests = source._keepDigests
+      _pull = source._pull
+      _expectedVersion = source._expectedVersion
+      _backup = source._backup
+      _provenance = source._provenance
+      _secrets = source._secrets
+      _onlyServices = source._onlyServices
+      _startStopped = source._startStopped
+      _statedReplicas = source._statedReplicas
+      _files = source._files
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._name) }()
+        case 100: try { try decoder.decodeSingularBoolField(value: &_storage._keepImages) }()
+        case 101: try { try decoder.decodeSingularStringField(value: &_storage._spec) }()
+        case 102: try { try decoder.decodeSingularBoolField(value: &_storage._allowEmptyVolumes) }()
+        case 103: try { try decoder.decodeSingularBoolField(value: &_storage._watchStartup) }()
+        case 104: try { try decoder.decodeSingularBoolField(value: &_storage._keepDigests) }()
+        case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._pull) }()
+        case 106: try { try decoder.decodeSingularUInt32Field(value: &_storage._expectedVersion) }()
+        case 107: try { try decoder.decodeSingularBoolField(value: &_storage._backup) }()
+        case 109: try { try decoder.decodeSingularMessageField(value: &_storage._provenance) }()
+        case 110: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
+        case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &_storage._secrets) }()
+        case 121: try { try decoder.decodeRepeatedStringField(value: &_storage._onlyServices) }()
+        case 122: try { try decoder.decodeSingularBoolField(value: &_storage._startStopped) }()
+        case 123: try { try decoder.decodeRepeatedStringField(value: &_storage._statedReplicas) }()
+        default: break
+        }
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._name.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._name, fieldNumber: 1)
+      }
+      if _storage._keepImages != false {
+        try visitor.visitSingularBoolField(value: _storage._keepImages, fieldNumber: 100)
+      }
+      if !_storage._spec.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._spec, fieldNumber: 101)
+      }
+      if _storage._allowEmptyVolumes != false {
+        try visitor.visitSingularBoolField(value: _storage._allowEmptyVolumes, fieldNumber: 102)
+      }
+      if _storage._watchStartup != false {
+        try visitor.visitSingularBoolField(value: _storage._watchStartup, fieldNumber: 103)
+      }
+      if _storage._keepDigests != false {
+        try visitor.visitSingularBoolField(value: _storage._keepDigests, fieldNumber: 104)
+      }
+      if !_storage._pull.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._pull, fieldNumber: 105)
+      }
+      try { if let v = _storage._expectedVersion {
+        try visitor.visitSingularUInt32Field(value: v, fieldNumber: 106)
+      } }()
+      try { if let v = _storage._backup {
+        try visitor.visitSingularBoolField(value: v, fieldNumber: 107)
+      } }()
+      try { if let v = _storage._provenance {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 109)
+      } }()
+      if !_storage._files.isEmpty {
+        try visitor.visitRepeatedBytesField(value: _storage._files, fieldNumber: 110)
+      }
+      if !_storage._secrets.isEmpty {
+        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: _storage._secrets, fieldNumber: 120)
+      }
+      if !_storage._onlyServices.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._onlyServices, fieldNumber: 121)
+      }
+      if _storage._startStopped != false {
+        try visitor.visitSingularBoolField(value: _storage._startStopped, fieldNumber: 122)
+      }
+      if !_storage._statedReplicas.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._statedReplicas, fieldNumber: 123)
+      }
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationCreateRequest, rhs: ApplicationCreateRequest) -> Bool {
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._name != rhs_storage._name {return false}
+        if _storage._spec != rhs_storage._spec {return false}
+        if _storage._keepImages != rhs_storage._keepImages {return false}
+        if _storage._allowEmptyVolumes != rhs_storage._allowEmptyVolumes {return false}
+        if _storage._watchStartup != rhs_storage._watchStartup {return false}
+        if _storage._keepDigests != rhs_storage._keepDigests {return false}
+        if _storage._pull != rhs_storage._pull {return false}
+        if _storage._expectedVersion != rhs_storage._expectedVersion {return false}
+        if _storage._backup != rhs_storage._backup {return false}
+        if _storage._provenance != rhs_storage._provenance {return false}
+        if _storage._secrets != rhs_storage._secrets {return false}
+        if _storage._onlyServices != rhs_storage._onlyServices {return false}
+        if _storage._startStopped != rhs_storage._startStopped {return false}
+        if _storage._statedReplicas != rhs_storage._statedReplicas {return false}
+        if _storage._files != rhs_storage._files {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationProvenance: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Provenance"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}commit\0\u{1}subject\0\u{1}author\0\u{1}checkout\0\u{1}inputs\0\u{1}advice\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -951,95 +1167,46 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
-      case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
-      case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
-      case 103: try { try decoder.decodeSingularBoolField(value: &self.watchStartup) }()
-      case 104: try { try decoder.decodeSingularBoolField(value: &self.keepDigests) }()
-      case 105: try { try decoder.decodeRepeatedStringField(value: &self.pull) }()
-      case 106: try { try decoder.decodeSingularUInt32Field(value: &self._expectedVersion) }()
-      case 107: try { try decoder.decodeSingularBoolField(value: &self._backup) }()
-      case 108: try { try decoder.decodeSingularStringField(value: &self.commit) }()
-      case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
-      case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
-      case 121: try { try decoder.decodeRepeatedStringField(value: &self.onlyServices) }()
-      case 122: try { try decoder.decodeSingularBoolField(value: &self.startStopped) }()
-      case 123: try { try decoder.decodeRepeatedStringField(value: &self.statedReplicas) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.commit) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.subject) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.author) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.checkout) }()
+      case 5: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.inputs) }()
+      case 6: try { try decoder.decodeRepeatedStringField(value: &self.advice) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if self.keepImages != false {
-      try visitor.visitSingularBoolField(value: self.keepImages, fieldNumber: 100)
-    }
-    if !self.spec.isEmpty {
-      try visitor.visitSingularStringField(value: self.spec, fieldNumber: 101)
-    }
-    if self.allowEmptyVolumes != false {
-      try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 102)
-    }
-    if self.watchStartup != false {
-      try visitor.visitSingularBoolField(value: self.watchStartup, fieldNumber: 103)
-    }
-    if self.keepDigests != false {
-      try visitor.visitSingularBoolField(value: self.keepDigests, fieldNumber: 104)
-    }
-    if !self.pull.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.pull, fieldNumber: 105)
-    }
-    try { if let v = self._expectedVersion {
-      try visitor.visitSingularUInt32Field(value: v, fieldNumber: 106)
-    } }()
-    try { if let v = self._backup {
-      try visitor.visitSingularBoolField(value: v, fieldNumber: 107)
-    } }()
     if !self.commit.isEmpty {
-      try visitor.visitSingularStringField(value: self.commit, fieldNumber: 108)
+      try visitor.visitSingularStringField(value: self.commit, fieldNumber: 1)
     }
-    if !self.files.isEmpty {
-      try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
+    if !self.subject.isEmpty {
+      try visitor.visitSingularStringField(value: self.subject, fieldNumber: 2)
     }
-    if !self.secrets.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: self.secrets, fieldNumber: 120)
+    if !self.author.isEmpty {
+      try visitor.visitSingularStringField(value: self.author, fieldNumber: 3)
     }
-    if !self.onlyServices.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.onlyServices, fieldNumber: 121)
+    if !self.checkout.isEmpty {
+      try visitor.visitSingularStringField(value: self.checkout, fieldNumber: 4)
     }
-    if self.startStopped != false {
-      try visitor.visitSingularBoolField(value: self.startStopped, fieldNumber: 122)
+    if !self.inputs.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.inputs, fieldNumber: 5)
     }
-    if !self.statedReplicas.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.statedReplicas, fieldNumber: 123)
+    if !self.advice.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.advice, fieldNumber: 6)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: ApplicationCreateRequest, rhs: ApplicationCreateRequest) -> Bool {
-    if lhs.name != rhs.name {return false}
-    if lhs.spec != rhs.spec {return false}
-    if lhs.keepImages != rhs.keepImages {return false}
-    if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
-    if lhs.watchStartup != rhs.watchStartup {return false}
-    if lhs.keepDigests != rhs.keepDigests {return false}
-    if lhs.pull != rhs.pull {return false}
-    if lhs._expectedVersion != rhs._expectedVersion {return false}
-    if lhs._backup != rhs._backup {return false}
+  public static func ==(lhs: ApplicationProvenance, rhs: ApplicationProvenance) -> Bool {
     if lhs.commit != rhs.commit {return false}
-    if lhs.secrets != rhs.secrets {return false}
-    if lhs.onlyServices != rhs.onlyServices {return false}
-    if lhs.startStopped != rhs.startStopped {return false}
-    if lhs.statedReplicas != rhs.statedReplicas {return false}
-    if lhs.files != rhs.files {return false}
+    if lhs.subject != rhs.subject {return false}
+    if lhs.author != rhs.author {return false}
+    if lhs.checkout != rhs.checkout {return false}
+    if lhs.inputs != rhs.inputs {return false}
+    if lhs.advice != rhs.advice {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1451,144 +1618,86 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
   public static let protoMessageName: String = _protobuf_package + ".App"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}updating\0\u{1}failure\0\u{3}image_updates\0\u{1}version\0\u{3}waiting_for_node\0\u{3}recent_errors\0\u{3}recent_requests\0")
 
-  fileprivate class _StorageClass {
-    var _name: String = String()
-    var _services: [RuntimeService] = []
-    var _labels: [String] = []
-    var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
-    var _definition: ApplicationCreateRequest? = nil
-    var _updating: Bool = false
-    var _failure: ApplicationDeployFailure? = nil
-    var _imageUpdates: [String] = []
-    var _version: UInt32 = 0
-    var _waitingForNode: Bool = false
-    var _recentErrors: UInt32 = 0
-    var _recentRequests: UInt32 = 0
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _name = source._name
-      _services = source._services
-      _labels = source._labels
-      _createdAt = source._createdAt
-      _definition = source._definition
-      _updating = source._updating
-      _failure = source._failure
-      _imageUpdates = source._imageUpdates
-      _version = source._version
-      _waitingForNode = source._waitingForNode
-      _recentErrors = source._recentErrors
-      _recentRequests = source._recentRequests
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularStringField(value: &_storage._name) }()
-        case 2: try { try decoder.decodeRepeatedMessageField(value: &_storage._services) }()
-        case 100: try { try decoder.decodeRepeatedStringField(value: &_storage._labels) }()
-        case 101: try { try decoder.decodeSingularMessageField(value: &_storage._createdAt) }()
-        case 102: try { try decoder.decodeSingularMessageField(value: &_storage._definition) }()
-        case 103: try { try decoder.decodeSingularBoolField(value: &_storage._updating) }()
-        case 104: try { try decoder.decodeSingularMessageField(value: &_storage._failure) }()
-        case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._imageUpdates) }()
-        case 106: try { try decoder.decodeSingularUInt32Field(value: &_storage._version) }()
-        case 107: try { try decoder.decodeSingularBoolField(value: &_storage._waitingForNode) }()
-        case 108: try { try decoder.decodeSingularUInt32Field(value: &_storage._recentErrors) }()
-        case 109: try { try decoder.decodeSingularUInt32Field(value: &_storage._recentRequests) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
+      case 100: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
+      case 101: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
+      case 102: try { try decoder.decodeSingularMessageField(value: &self._definition) }()
+      case 103: try { try decoder.decodeSingularBoolField(value: &self.updating) }()
+      case 104: try { try decoder.decodeSingularMessageField(value: &self._failure) }()
+      case 105: try { try decoder.decodeRepeatedStringField(value: &self.imageUpdates) }()
+      case 106: try { try decoder.decodeSingularUInt32Field(value: &self.version) }()
+      case 107: try { try decoder.decodeSingularBoolField(value: &self.waitingForNode) }()
+      case 108: try { try decoder.decodeSingularUInt32Field(value: &self.recentErrors) }()
+      case 109: try { try decoder.decodeSingularUInt32Field(value: &self.recentRequests) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      if !_storage._name.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._name, fieldNumber: 1)
-      }
-      if !_storage._services.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._services, fieldNumber: 2)
-      }
-      if !_storage._labels.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._labels, fieldNumber: 100)
-      }
-      try { if let v = _storage._createdAt {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
-      } }()
-      try { if let v = _storage._definition {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
-      } }()
-      if _storage._updating != false {
-        try visitor.visitSingularBoolField(value: _storage._updating, fieldNumber: 103)
-      }
-      try { if let v = _storage._failure {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 104)
-      } }()
-      if !_storage._imageUpdates.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._imageUpdates, fieldNumber: 105)
-      }
-      if _storage._version != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._version, fieldNumber: 106)
-      }
-      if _storage._waitingForNode != false {
-        try visitor.visitSingularBoolField(value: _storage._waitingForNode, fieldNumber: 107)
-      }
-      if _storage._recentErrors != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._recentErrors, fieldNumber: 108)
-      }
-      if _storage._recentRequests != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._recentRequests, fieldNumber: 109)
-      }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.services.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.services, fieldNumber: 2)
+    }
+    if !self.labels.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 100)
+    }
+    try { if let v = self._createdAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+    } }()
+    try { if let v = self._definition {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
+    } }()
+    if self.updating != false {
+      try visitor.visitSingularBoolField(value: self.updating, fieldNumber: 103)
+    }
+    try { if let v = self._failure {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 104)
+    } }()
+    if !self.imageUpdates.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.imageUpdates, fieldNumber: 105)
+    }
+    if self.version != 0 {
+      try visitor.visitSingularUInt32Field(value: self.version, fieldNumber: 106)
+    }
+    if self.waitingForNode != false {
+      try visitor.visitSingularBoolField(value: self.waitingForNode, fieldNumber: 107)
+    }
+    if self.recentErrors != 0 {
+      try visitor.visitSingularUInt32Field(value: self.recentErrors, fieldNumber: 108)
+    }
+    if self.recentRequests != 0 {
+      try visitor.visitSingularUInt32Field(value: self.recentRequests, fieldNumber: 109)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationApp, rhs: ApplicationApp) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._name != rhs_storage._name {return false}
-        if _storage._services != rhs_storage._services {return false}
-        if _storage._labels != rhs_storage._labels {return false}
-        if _storage._createdAt != rhs_storage._createdAt {return false}
-        if _storage._definition != rhs_storage._definition {return false}
-        if _storage._updating != rhs_storage._updating {return false}
-        if _storage._failure != rhs_storage._failure {return false}
-        if _storage._imageUpdates != rhs_storage._imageUpdates {return false}
-        if _storage._version != rhs_storage._version {return false}
-        if _storage._waitingForNode != rhs_storage._waitingForNode {return false}
-        if _storage._recentErrors != rhs_storage._recentErrors {return false}
-        if _storage._recentRequests != rhs_storage._recentRequests {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs.name != rhs.name {return false}
+    if lhs.services != rhs.services {return false}
+    if lhs.labels != rhs.labels {return false}
+    if lhs._createdAt != rhs._createdAt {return false}
+    if lhs._definition != rhs._definition {return false}
+    if lhs.updating != rhs.updating {return false}
+    if lhs._failure != rhs._failure {return false}
+    if lhs.imageUpdates != rhs.imageUpdates {return false}
+    if lhs.version != rhs.version {return false}
+    if lhs.waitingForNode != rhs.waitingForNode {return false}
+    if lhs.recentErrors != rhs.recentErrors {return false}
+    if lhs.recentRequests != rhs.recentRequests {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1691,7 +1800,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0\u{1}lost\0\u{1}commit\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0\u{3}image_missing\0\u{1}lost\0\u{1}commit\0\u{1}subject\0\u{1}author\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1711,6 +1820,8 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 10: try { try decoder.decodeSingularBoolField(value: &self.imageMissing) }()
       case 11: try { try decoder.decodeSingularBoolField(value: &self.lost) }()
       case 12: try { try decoder.decodeSingularStringField(value: &self.commit) }()
+      case 13: try { try decoder.decodeSingularStringField(value: &self.subject) }()
+      case 14: try { try decoder.decodeSingularStringField(value: &self.author) }()
       default: break
       }
     }
@@ -1757,6 +1868,12 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.commit.isEmpty {
       try visitor.visitSingularStringField(value: self.commit, fieldNumber: 12)
     }
+    if !self.subject.isEmpty {
+      try visitor.visitSingularStringField(value: self.subject, fieldNumber: 13)
+    }
+    if !self.author.isEmpty {
+      try visitor.visitSingularStringField(value: self.author, fieldNumber: 14)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1773,6 +1890,8 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.imageMissing != rhs.imageMissing {return false}
     if lhs.lost != rhs.lost {return false}
     if lhs.commit != rhs.commit {return false}
+    if lhs.subject != rhs.subject {return false}
+    if lhs.author != rhs.author {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2051,102 +2170,56 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0")
 
-  fileprivate class _StorageClass {
-    var _create: ApplicationCreateRequest? = nil
-    var _scale: ApplicationScaleRequest? = nil
-    var _delete: ApplicationDeleteRequest? = nil
-    var _beforeImport: Bool = false
-    var _emptySecrets: [String] = []
-    var _rollback: ApplicationRollbackRequest? = nil
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _create = source._create
-      _scale = source._scale
-      _delete = source._delete
-      _beforeImport = source._beforeImport
-      _emptySecrets = source._emptySecrets
-      _rollback = source._rollback
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._create) }()
-        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._scale) }()
-        case 3: try { try decoder.decodeSingularMessageField(value: &_storage._delete) }()
-        case 4: try { try decoder.decodeSingularBoolField(value: &_storage._beforeImport) }()
-        case 5: try { try decoder.decodeRepeatedStringField(value: &_storage._emptySecrets) }()
-        case 6: try { try decoder.decodeSingularMessageField(value: &_storage._rollback) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._create) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._scale) }()
+      case 3: try { try decoder.decodeSingularMessageField(value: &self._delete) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.beforeImport) }()
+      case 5: try { try decoder.decodeRepeatedStringField(value: &self.emptySecrets) }()
+      case 6: try { try decoder.decodeSingularMessageField(value: &self._rollback) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      try { if let v = _storage._create {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-      } }()
-      try { if let v = _storage._scale {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-      } }()
-      try { if let v = _storage._delete {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-      } }()
-      if _storage._beforeImport != false {
-        try visitor.visitSingularBoolField(value: _storage._beforeImport, fieldNumber: 4)
-      }
-      if !_storage._emptySecrets.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._emptySecrets, fieldNumber: 5)
-      }
-      try { if let v = _storage._rollback {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-      } }()
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._create {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    try { if let v = self._scale {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    try { if let v = self._delete {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
+    } }()
+    if self.beforeImport != false {
+      try visitor.visitSingularBoolField(value: self.beforeImport, fieldNumber: 4)
     }
+    if !self.emptySecrets.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.emptySecrets, fieldNumber: 5)
+    }
+    try { if let v = self._rollback {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationPlanRequest, rhs: ApplicationPlanRequest) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._create != rhs_storage._create {return false}
-        if _storage._scale != rhs_storage._scale {return false}
-        if _storage._delete != rhs_storage._delete {return false}
-        if _storage._beforeImport != rhs_storage._beforeImport {return false}
-        if _storage._emptySecrets != rhs_storage._emptySecrets {return false}
-        if _storage._rollback != rhs_storage._rollback {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs._create != rhs._create {return false}
+    if lhs._scale != rhs._scale {return false}
+    if lhs._delete != rhs._delete {return false}
+    if lhs.beforeImport != rhs.beforeImport {return false}
+    if lhs.emptySecrets != rhs.emptySecrets {return false}
+    if lhs._rollback != rhs._rollback {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

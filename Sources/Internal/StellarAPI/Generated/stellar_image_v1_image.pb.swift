@@ -144,6 +144,10 @@ public nonisolated struct ImagesPushStart: Sendable {
   /// Only stores the image on the called node, to prepare a later push. The name keeps its current image.
   public var uploadOnly: Bool = false
 
+  /// Copies another app's pushed image, given as NAME:TAG@DIGEST, which needs access to that app. The daemon then asks for
+  /// no blobs, and ignores the media type, the digest and the size.
+  public var copyOf: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -630,7 +634,7 @@ nonisolated extension ImagesLookUpResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0\u{3}copy_of\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -645,6 +649,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 5: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.supportsRsync) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.uploadOnly) }()
+      case 8: try { try decoder.decodeSingularStringField(value: &self.copyOf) }()
       default: break
       }
     }
@@ -672,6 +677,9 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if self.uploadOnly != false {
       try visitor.visitSingularBoolField(value: self.uploadOnly, fieldNumber: 7)
     }
+    if !self.copyOf.isEmpty {
+      try visitor.visitSingularStringField(value: self.copyOf, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -683,6 +691,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.size != rhs.size {return false}
     if lhs.supportsRsync != rhs.supportsRsync {return false}
     if lhs.uploadOnly != rhs.uploadOnly {return false}
+    if lhs.copyOf != rhs.copyOf {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

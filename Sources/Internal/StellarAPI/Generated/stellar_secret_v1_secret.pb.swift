@@ -116,6 +116,9 @@ public nonisolated struct SecretsDeleteRequest: Sendable {
   /// The app and the secret's name, such as `shop.db_password`.
   public var name: String = String()
 
+  /// Keeps the current value for a day. Undeleting one of the app's volumes brings it back.
+  public var toTrash: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -281,7 +284,7 @@ nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".DeleteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}to_trash\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -290,6 +293,7 @@ nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.toTrash) }()
       default: break
       }
     }
@@ -299,11 +303,15 @@ nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
+    if self.toTrash != false {
+      try visitor.visitSingularBoolField(value: self.toTrash, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: SecretsDeleteRequest, rhs: SecretsDeleteRequest) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.toTrash != rhs.toTrash {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -518,7 +518,7 @@ public nonisolated struct VolumeUndeleteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The full name of the volume.
+  /// The full name of the volume, or an app for all of its deleted volumes. The app's secrets in the trash come back too.
   public var name: String = String()
 
   /// The id of a TrashItem. Empty means the item with the newest data, which is normally the last primary.

@@ -101,6 +101,7 @@ extension ApplicationVersion: JSONMessage {
             "changes": changes, "current": current, "failure": failure, "diff": diff.isEmpty ? nil : diff,
             "image_missing": imageMissing ? imageMissing : nil,
             "lost": lost ? lost : nil, "commit": commit.isEmpty ? nil : commit,
+            "subject": subject.isEmpty ? nil : subject, "author": author.isEmpty ? nil : author,
         ]
     }
 }

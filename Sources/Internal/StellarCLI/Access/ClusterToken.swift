@@ -4,26 +4,17 @@ import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct ClusterTokenGroup: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "token",
-        abstract: "Create tokens for joining the cluster.",
-        discussion: "To join with a token, run this on the new node: stellar server --peer ADDRESS --join TOKEN",
-        subcommands: [ClusterTokenCreate.self]
-    )
-}
-
-struct ClusterTokenCreate: Verb {
+struct ClusterToken: Verb {
     static let configuration = CommandConfiguration.verb(
-        commandName: "create",
+        commandName: "token",
         abstract: "Create a join token.",
-        usage: "sctl [global options] cluster token create [options]",
+        usage: "sctl [global options] cluster token [options]",
         discussion: """
             The token is printed only once. Use it with 'stellar server --peer ADDRESS --join TOKEN'. To list \
-            tokens, use 'sctl cluster access list --tokens'.
+            tokens, use 'sctl access list --tokens'.
 
             EXAMPLES:
-              sctl cluster token create --uses 5 --ttl 1h
+              sctl cluster token --uses 5 --ttl 1h
             """
     )
 

@@ -112,10 +112,13 @@ struct ContextRemove: ParsableCommand {
         aliases: ["rm", "delete"]
     )
 
-    @Argument(help: "The context's name, from 'sctl context list'.") var name: String
+    @Argument(help: "The context's name, from 'sctl context list'. (default: the current one)") var name: String?
 
     func run() throws {
-        try SavedContext.named(name).remove()
-        Console.current.print("removed \(name)")
+        guard let context = try name.map(SavedContext.named) ?? SavedContext.current() else {
+            throw Failure("you are not logged in")
+        }
+        try context.remove()
+        Console.current.print("removed \(context.name)")
     }
 }

@@ -11,7 +11,7 @@ struct Login: Verb {
         abstract: "Log in to a cluster with a login file.",
         usage: "sctl login [--name <name>] [--addr <node>] <file>",
         discussion: """
-            Get a login file from 'sctl cluster access grant'. sctl saves the login in your home directory and makes \
+            Get a login file from 'sctl access grant'. sctl saves the login in your home directory and makes \
             it the current context. Later commands connect to any node that responds, and learn the addresses of new \
             nodes. --addr or STELLAR_ADDR replaces the addresses in the file, for example after the cluster was \
             restored on a new server. A failed login does not change the saved contexts.
@@ -37,7 +37,7 @@ struct Login: Verb {
         let bytes = try readdressed(read())
         guard let login = LoginFile(String(decoding: bytes, as: UTF8.self)) else {
             throw Failure(
-                "\(file) is not a login file; create one on a node with: \(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE"))"
+                "\(file) is not a login file; create one on a node with: \(Remedy("access", "grant", "NAME", "--role", "ROLE"))"
             )
         }
         // Saving may replace the only copy of another login's key, so test the new login first.
@@ -91,18 +91,5 @@ struct Login: Verb {
         } catch {
             throw Failure("cannot read \(file): \(error)")
         }
-    }
-}
-
-struct Logout: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "logout",
-        abstract: "Remove the current context from this machine."
-    )
-
-    func run() throws {
-        guard let context = SavedContext.current() else { throw Failure("you are not logged in") }
-        try context.remove()
-        Console.current.print("logged out")
     }
 }

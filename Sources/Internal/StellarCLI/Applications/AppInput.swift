@@ -7,44 +7,30 @@ import StellarPlatform
 struct AppInput: ParsableArguments {
     @Option(
         name: [.long, .customShort("f")],
-        help: ArgumentHelp(
-            "A compose file or an app file, or - for stdin. Repeat it to merge compose files, or to process "
-                + "app files in order. (default: compose.yaml and compose.override.yaml)",
-            valueName: "path"
-        ),
+        help: ArgumentHelp("A compose file, an app file, or - for stdin. Can be repeated.", valueName: "path"),
         completion: .file(extensions: ["yaml", "yml", "json", "conf"])
     )
     var file: [String] = []
 
+    @Option(help: ArgumentHelp("Use compose.NAME.yaml and .env.NAME, for the app PROJECT-NAME.", valueName: "name"))
+    var environment: String?
+
     @Option(
         name: [.long, .customShort("p")],
-        help: ArgumentHelp(
-            "The app's name, for a compose file. (default: the file's 'name' key, or the name of its directory)",
-            valueName: "name"
-        )
+        help: ArgumentHelp("The project's name. (default: the file's 'name', or its directory's)", valueName: "name")
     )
     var projectName: String?
 
-    @Option(help: ArgumentHelp("Enable a compose profile. Can be repeated.", valueName: "name"))
+    @Option(help: ArgumentHelp("Enable a compose profile. Can be repeated.", valueName: "name", visibility: .hidden))
     var profile: [String] = []
 
     @Option(
-        help: ArgumentHelp(
-            "Read compose variables from this file. Can be repeated. (default: .env)",
-            valueName: "path"
-        ),
+        help: ArgumentHelp("Read variables from this file. (default: .env)", valueName: "path"),
         completion: .file()
     )
     var envFile: [String] = []
 
-    @Option(
-        help: ArgumentHelp(
-            "Let the project use this file or directory outside its own directory or Git repository. Can be repeated.",
-            valueName: "path"
-        ),
-        completion: .file()
-    )
-    var allowPath: [String] = []
+    @OptionGroup var allow: AllowOption
 
     /// Adds the options from before the command's name.
     mutating func validate() {
@@ -53,44 +39,87 @@ struct AppInput: ParsableArguments {
         envFile = leading.envFiles + envFile
         profile = leading.profiles + profile
         projectName = projectName ?? leading.name
+        environment = environment ?? leading.environment
     }
 
-    /// Reads the compose project, or each app file. Warnings go to `console`.
+    /// Reads standard input if it is one of the files.
     ///
     /// - Parameter services: The services whose profiles are enabled too.
-    func projects(enabling services: [String] = [], console: Console) throws -> [ComposeProject] {
+    func options(enabling services: [String] = [], console: Console) throws -> ComposeProject.Options {
         var options = ComposeProject.Options(
             files: file,
             name: projectName,
             profiles: profile,
             envFiles: envFile,
-            allowedPaths: allowPath
+            environment: environment
         )
         options.services = services
-        options.confirm = { console.isInteractive && console.confirm($0.singleLine) }
+        options.pipes = PipeContents()
+        // A pipe has no lasting path, so it is allowed only for this command.
+        options.allowedPaths = allow.paths.filter { path in
+            var status = stat()
+            return stat(path, &status) == 0 && ![S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
+        }
+        let (given, remembered) = (allow.paths.compactMap(\.realPath), AllowedPaths(files: file))
+        options.confirm = { path, question in
+            if remembered.contains(path) { return true }
+            guard
+                given.contains(where: path.isPath(atOrBelow:))
+                    || console.isInteractive && console.confirm(question.singleLine)
+            else { return false }
+            remembered.insert(path)
+            return true
+        }
         do {
             if file.contains("-") { options.standardInput = try console.readIn(2 * AppFile.maximumSize) }
         } catch {
             throw Failure("cannot read stdin: \(error)", status: .badAppFile)
         }
-        var projects: [ComposeProject] = []
-        for document in try AppDocument.load(in: ".", options: options) {
-            let messages = Dictionary(grouping: document.diagnostics, by: \.severity)
-            for warning in messages[.warning] ?? [] { console.note("warning: \(warning)".singleLine) }
-            do { projects.append(try ComposeProject(document)) } catch {
-                for warning in document.requirements { console.note("warning: \(warning)".singleLine) }
+        return options
+    }
+}
+
+extension ComposeProject.Options {
+    /// Reads the compose project, or each app file. It prints the warnings that are not `ComposeProject.advice`.
+    func projects(console: Console) throws -> [ComposeProject] {
+        try AppDocument.load(in: ".", options: self).map { document in
+            let warnings = document.diagnostics.filter { $0.severity == .warning }
+            do throws(ComposeError) {
+                let project = try ComposeProject(document)
+                for warning in warnings where warning.path.isEmpty { console.note("warning: \(warning)".singleLine) }
+                return project
+            } catch {
+                for warning in warnings + document.requirements { console.note("warning: \(warning)".singleLine) }
                 let advice = document.overrideAdvice(for: error.diagnostics + document.requirements)
                 throw Failure(error.diagnostics.map(\.description), status: .badAppFile, notes: advice)
             }
-            for note in messages[.note] ?? [] { console.note(note.message.singleLine) }
-            if let ignored = messages[.ignored] {
-                console.note(
-                    "Ignored, no action needed: \(Set(ignored.map(\.message)).sorted().joined(separator: ", "))"
-                        .singleLine
-                )
-            }
         }
-        return projects
+    }
+
+    /// Reads what it can of the files, without questions or errors.
+    var drafts: [AppDocument] {
+        var options = self
+        options.confirm = { _, _ in false }
+        return (try? AppDocument.load(in: ".", options: options)) ?? []
+    }
+
+    /// Asks whether an app should start to use the development override. By default, it does not.
+    mutating func chooseOverride(_ override: (name: String, files: [String]), console: Console) throws {
+        let without = override.files.filter { $0 != override.name }
+        let problem = "\(override.name) usually has development settings, such as open ports and a debug server"
+        guard console.isInteractive else {
+            let commands = [without, override.files].map { Remedy(arguments: ["deploy"] + $0.flatMap { ["-f", $0] }) }
+            throw Failure(
+                problem.singleLine,
+                status: .conflict,
+                notes: [
+                    "To deploy without it: \(commands[0])", "To deploy it too: \(commands[1])",
+                    "The app remembers your choice.",
+                ]
+            )
+        }
+        console.warn(problem)
+        files = console.confirm("Deploy it too? The app remembers your answer.") ? override.files : without
     }
 }
 

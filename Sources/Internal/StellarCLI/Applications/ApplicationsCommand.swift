@@ -7,7 +7,7 @@ import StellarRPC
 
 /// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
-    @Flag(name: .long, help: "Show what would change and whether it would cause downtime, without changing anything.")
+    @Flag(name: .long, help: "Show what would change, and change nothing.")
     var dryRun = false
 }
 

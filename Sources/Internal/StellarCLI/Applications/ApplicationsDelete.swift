@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarClient
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -8,14 +9,15 @@ struct ApplicationsDelete: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove an app, a service or a replica.",
-        usage: "sctl [global options] applications delete [<name> ...] [--dry-run] [--progress <mode>]",
+        usage: "sctl [global options] applications delete [<name> ...] [--volumes] [options]",
         discussion: """
             Each container gets its image's stop signal (SIGTERM by default), and SIGKILL after the grace period. \
-            Volumes and secrets are kept. Replicas on an unreachable node are removed when the node comes back. \
+            Volumes and secrets are kept, unless you add --volumes. Replicas on an unreachable node are removed when the node comes back. \
             A removed service stays removed until a deploy that has it succeeds.
 
             EXAMPLES:
               sctl rm shop        # Remove the whole app
+              sctl rm -v shop     # Also move its volumes and secrets to the trash
               sctl rm shop.web.2  # Remove one replica, which scales the service down
             """
     )
@@ -34,9 +36,61 @@ struct ApplicationsDelete: AppVerb {
     @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
     var yes = false
 
+    @Flag(name: .shortAndLong, help: "Also move the app's volumes and secrets to the trash. This asks first.")
+    var volumes = false
+
+    /// An app's data in the cluster.
+    private struct AppData: CustomStringConvertible {
+        var volumes: [String]
+        var secrets: [String]
+
+        init(of app: String, with client: ClusterClient) async throws {
+            volumes = Set(try await client.volumes(of: app).map { "\($0.id)" }).sorted()
+            secrets = try await client.secrets(of: app).map(\.name)
+        }
+
+        var description: String {
+            [("volume", volumes), ("secret", secrets)].filter { !$1.isEmpty }.map { noun, names in
+                "the \(noun)\(names.count == 1 ? "" : "s") \(names.map { $0.drop { $0 != "." }.dropFirst() }.joined(separator: ", "))"
+            }.joined(separator: ", and ")
+        }
+    }
+
+    private func removeWithData(_ apps: [String], with client: ClusterClient, resolver: NameResolver) async throws {
+        var found: [(app: String, exists: Bool, data: AppData)] = []
+        for app in apps {
+            guard Selection(app)?.service == nil else {
+                throw ValidationError("--volumes removes a whole app; for one volume, use \(Remedy("volumes", "rm"))")
+            }
+            let (exists, data) = (try await client.existingApp(app) != nil, try await AppData(of: app, with: client))
+            guard exists || !data.description.isEmpty else { throw Failure("app \(app) not found", status: .notFound) }
+            found.append((app, exists, data))
+        }
+        let subjects = found.map { $0.app + ($0.data.description.isEmpty ? "" : " with \($0.data)") }
+        guard !dry.dryRun else { return console.print("Would remove \(subjects.joined(separator: "; "))".singleLine) }
+        try resolver.confirm("Remove", subjects, yes: yes)
+        for (app, exists, _) in found {
+            if exists { try await follow(progress.progress) { try await client.delete(app, progress: $0) } }
+            let data = try await AppData(of: app, with: client)
+            try await withClient(limit: nil) { api in
+                for volume in data.volumes { _ = try await api.volumes.delete(volume) }
+                // If a volume stays, so do its passwords.
+                for secret in data.secrets {
+                    try await api.secrets.delete(.with { ($0.name, $0.toTrash) = (secret, true) })
+                }
+            }
+            report(app, "deleted")
+            guard !data.description.isEmpty else { continue }
+            console.note(
+                "The trash keeps its data for a day, if disk space allows. To get it back: \(Remedy("volumes", "undelete", app))"
+            )
+        }
+    }
+
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)
         let targets = try await resolver.targets(names, for: .destroy)
+        guard !volumes else { return try await removeWithData(targets, with: client, resolver: resolver) }
         if dry.dryRun {
             for name in targets { show(try await client.plan(deleting: name)) }
             return
@@ -47,6 +101,10 @@ struct ApplicationsDelete: AppVerb {
         for name in (try? await inStartOrder(targets).reversed()) ?? targets {
             try await follow(progress.progress) { try await client.delete(name, progress: $0) }
             report(name, "deleted")
+            guard !name.contains("."), let kept = try? await AppData(of: name, with: client).description.nonEmpty else {
+                continue
+            }
+            console.note("Kept \(kept). To remove this data too: \(Remedy("rm", "--volumes", name))".singleLine)
         }
     }
 }

@@ -6,11 +6,12 @@ import StellarCore
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "applications",
-        abstract: "Manage apps, including inspect and rebalance.",
+        abstract: "Inspect an app, or use the long names of the app commands.",
+        shouldDisplay: false,
         subcommands: [
             ApplicationsList.self, ApplicationsCreate.self, ApplicationsDelete.self, ApplicationsInspect.self,
             ApplicationsRestart.self, ApplicationsStop.self, ApplicationsStart.self, ApplicationsScale.self,
-            ApplicationsHistory.self, ApplicationsRollback.self, ApplicationsRebalance.self,
+            ApplicationsHistory.self, ApplicationsRollback.self,
         ],
         aliases: ["apps", "app"]
     )

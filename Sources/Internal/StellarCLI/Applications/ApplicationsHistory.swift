@@ -15,7 +15,8 @@ struct ApplicationsHistory: AppVerb {
             Shows the last ten versions and what changed in each. Changing an app's settings or images adds a \
             version, and so does 'sctl rollback'. Scaling does not.
 
-            COMMIT is the Git commit that was checked out, with -dirty if tracked files had uncommitted changes.
+            COMMIT is the Git commit that was checked out, with its subject and author. It has -dirty if tracked files had \
+            uncommitted changes.
 
             A node that is low on disk space removes the images of old versions. You cannot roll back to a version \
             that is marked 'image missing'.
@@ -42,20 +43,23 @@ struct ApplicationsHistory: AppVerb {
 
     /// Formats the revision table. `now` is in seconds since 1970.
     static func table(_ versions: [ApplicationVersion], now: Int64) -> String {
-        var table = Table(["VERSION", "ID", "COMMIT", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
+        var table = Table(["VERSION", "ID", "AGE", "NODE", "COMMAND", "COMMIT", "CHANGES"], minimumWidth: 0)
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
             var marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
             if version.lost { marks.append("lost") }
             if version.imageMissing { marks.append("image missing") }
             let note = marks.isEmpty ? "" : " (\(marks.joined(separator: ", ")))"
+            var commit = GitCommit(version.commit)
+            commit?.subject = version.subject.count > 50 ? "\(version.subject.prefix(49))…" : version.subject
+            commit?.author = version.author
             table.add(
                 "\(version.number)\(note)",
                 version.id,
-                GitCommit(version.commit)?.abbreviated ?? "-",
                 version.createdAt.ago(now: now),
                 version.node,
                 version.command.singleLine,
+                commit?.summary.singleLine ?? "-",
                 changes
             )
         }
@@ -88,7 +92,7 @@ struct ApplicationsRollback: AppVerb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
-    @OptionGroup var volumes: EmptyVolumesOption
+    @OptionGroup var allow: AllowOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
@@ -127,7 +131,7 @@ struct ApplicationsRollback: AppVerb {
         guard !withData else {
             return try await restore(Self.restoreRequest(for: name), isConfirmed: yes, isDryRun: dry.dryRun)
         }
-        let allowsEmptyVolumes = volumes.allowEmptyVolumes
+        let allowsEmptyVolumes = allow.contains(.emptyVolumes)
         let plan = try await client.plan(rollingBack: name, to: version, allowingEmptyVolumes: allowsEmptyVolumes)
         if let risk = plan.migrationRisk { console.warn(risk) }
         guard !dry.dryRun else { return show(plan) }

@@ -30,7 +30,8 @@ struct ApplicationsRestart: AppVerb {
     var names: [String] = []
 
     /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: .hidden) var noDeps = false
+    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
+    var noDeps = false
 
     func run(with client: ClusterClient) async throws {
         let targets = try await resolver(project).targets(names, for: .change)

@@ -25,7 +25,8 @@ struct ApplicationsScale: AppVerb {
     @OptionGroup var dry: DryRunOption
 
     /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: .hidden) var noDeps = false
+    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
+    var noDeps = false
 
     @Argument(
         help: ArgumentHelp(

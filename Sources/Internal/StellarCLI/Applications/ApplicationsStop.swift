@@ -32,7 +32,8 @@ struct ApplicationsStop: AppVerb {
     var yes = false
 
     /// Set by `sctl down`, which keeps the app so that the next deploy has the same checks as any other.
-    @Flag(help: .hidden) var down = false
+    @Flag(help: ArgumentHelp("Also remove global services, as 'sctl down' does.", visibility: .hidden))
+    var down = false
 
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)

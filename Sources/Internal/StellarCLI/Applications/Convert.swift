@@ -5,17 +5,17 @@ import StellarCore
 
 struct Convert: Verb {
     static let configuration = CommandConfiguration.verb(
-        commandName: "convert",
+        commandName: "config",
         abstract: "Check a compose file, and print it as a Stellar app file.",
-        usage: "sctl [global options] convert [--file <path> ...] [options] [<service> ...]",
+        usage: "sctl [global options] config [--file <path> ...] [options] [<service> ...]",
         discussion: """
-            This command works without a cluster. 'sctl deploy' does the same conversion, so save the output only if \
-            you want to stop using the compose file. Variables are substituted, so the output may contain passwords.
+            This command works without a cluster, so it does not know which files the app was deployed from. Save the \
+            output only if you want to stop using the compose file. Variables are substituted, so the output may contain passwords.
 
             EXAMPLES:
-              sctl convert              # Check compose.yaml in this directory
-              sctl convert > shop.yaml  # Save it as an app file
-              sctl convert -o json      # Print JSON instead of YAML
+              sctl config              # Check compose.yaml in this directory
+              sctl config > shop.yaml  # Save it as an app file
+              sctl config -o json      # Print JSON instead of YAML
             """
     )
 
@@ -46,7 +46,8 @@ struct Convert: Verb {
     var names: [String] = []
 
     func run() async throws {
-        for project in try input.projects(enabling: names, console: console) {
+        for project in try input.options(enabling: names, console: console).projects(console: console) {
+            for advice in project.advice { console.note(advice.text.singleLine) }
             let spec = try project.document.validated().selecting(names, composeName: project.document.composeName)
             let warnings = project.unreadableSecrets + project.document.requirements
             for line in warnings.map({ "warning: \($0)" }) + project.document.overrideAdvice(for: warnings) {

@@ -9,32 +9,16 @@ struct Deploy: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "deploy",
         abstract: "Deploy or update an app, and wait until it is ready.",
-        usage: "sctl [global options] deploy [--file <path> ...] [options] [<service> ...]",
+        usage: "sctl [global options] deploy [options] [<service> ...]",
         discussion: """
-            Checks the file, builds any images, and deploys the app. Changes to a running app are applied as a \
-            rolling update. If the new version does not become ready, Stellar rolls back, or stops the deploy if a \
-            rollback would put data or a working service at risk. Ctrl-C does not cancel the deploy, but \
-            'sctl rollback' does.
-
-            If a replica does not become ready, sctl prints the reason and its last 20 log lines, and exits with \
-            \(SctlExit.notRunning.rawValue). The same happens if one of the app's URLs stops working. If a changed \
-            service has no replica on a reachable node, sctl exits with \(SctlExit.waitingForNode.rawValue), and the \
-            deploy continues when the node is back.
-
-            New replicas must keep working for five seconds. sctl asks first if the app was deployed from other files, \
-            if a new profile adds services, if the app gains control of its node, \
-            or if it would lose a host name, a service with data or all services. \
-            'sctl apps create' skips these questions, and the five seconds on a first deploy.
-
-            'sctl up' also starts stopped services, and then follows the logs unless you add -d.
+            Builds the images, and updates the app with a rolling update. If the new version fails, Stellar rolls back, or \
+            stops if that is safer. The app remembers its files, so you need to name them only once.
 
             EXAMPLES:
-              sctl deploy               # Deploy compose.yaml from this directory
-              sctl deploy -f shop.yaml  # Deploy a compose file or an app file
-              sctl deploy web           # Deploy only web and its dependencies
-              sctl deploy --dry-run     # Show what would change
-              sctl deploy --pull db     # Also update db to its tag's newest image
-              sctl deploy --from-docker # Move the project's data from Docker first
+              sctl deploy                        # Deploy this directory's project
+              sctl deploy web                    # Only web and its dependencies
+              sctl deploy --environment staging  # Deploy the app PROJECT-staging
+              sctl deploy --environment production --promote staging
             """
     )
 
@@ -43,31 +27,38 @@ struct Deploy: Verb {
     @OptionGroup var up: UpOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
-    @OptionGroup var volumes: EmptyVolumesOption
 
-    @Flag(help: "Do not build images. Use the last pushed image, or pull it from the registry.")
-    var noBuild = false
+    @Option(help: ArgumentHelp("Deploy the images that this environment is running.", valueName: "name"))
+    var promote: String?
 
-    @Flag(help: "Build a service that has both 'image' and 'build', even if its registry has the image.")
-    var build = false
-
-    @Flag(help: "Do not ask before a build that an old Buildah or Podman may let reach all of your files.")
-    var trustBuilds = false
+    @Flag(help: "Show every step, and repeat earlier advice.")
+    var verbose = false
 
     @Flag(
-        name: [.long, .customShort("y")],
         help: ArgumentHelp(
-            "Do not ask before switching to other files, removing a host name, service or read-only content, "
-                + "adding privileges, uploading over 1 GB, or stopping a Docker project."
+            "Do not build images. Use the last pushed image, or pull it from the registry.",
+            visibility: .hidden
         )
     )
+    var noBuild = false
+
+    @Flag(
+        help: ArgumentHelp(
+            "Build a service that has both 'image' and 'build', even if its registry has the image.",
+            visibility: .hidden
+        )
+    )
+    var build = false
+
+    @Flag(name: [.long, .customShort("y")], help: "Accept the risks that are not a lasting exposure.")
     var yes = false
 
     @Option(
         help: ArgumentHelp(
             "What to do if a mounted file has changed both here and in the cluster: keep the cluster's version, "
                 + "overwrite it, or skip all local changes to that mount. (default: ask)",
-            valueName: "keep|overwrite|skip"
+            valueName: "keep|overwrite|skip",
+            visibility: .hidden
         ),
         completion: .list(ConflictResolution.allCases.map(\.rawValue)),
         transform: {
@@ -83,7 +74,8 @@ struct Deploy: Verb {
         help: ArgumentHelp(
             "Whether to send the files of a writable mount that Git does not track: never, once or always, as in "
                 + "./data=never. The cluster remembers the choice. A path inside a mount can be sent once. Can be repeated. (default: ask)",
-            valueName: "path=choice"
+            valueName: "path=choice",
+            visibility: .hidden
         ),
         transform: { text in
             guard let sign = text.lastIndex(of: "="),
@@ -100,8 +92,7 @@ struct Deploy: Verb {
         defaultAsFlag: "all",
         parsing: .next,
         help: ArgumentHelp(
-            "Update these services, separated by commas, to the images that their tags name now. Otherwise the services "
-                + "of a compose file keep their images.",
+            "Update these services, separated by commas, to their tags' newest images.",
             valueName: "services"
         )
     )
@@ -111,19 +102,17 @@ struct Deploy: Verb {
         defaultAsFlag: "localhost",
         parsing: .next,
         help: ArgumentHelp(
-            "Copy the project's data and images from Docker, stop it there, and then deploy. Needs the admin role.",
+            "Move the project's data and images from Docker first.",
             valueName: "user@host"
         )
     )
     var fromDocker: String?
 
-    @Flag(help: "With --from-docker, do not ask if your files differ from what Docker runs.")
-    var allowDifferences = false
-
     @Option(
         help: ArgumentHelp(
             "Deploy only if the app is at this version (see 'sctl history'), or with 0, if it is new. Scaling does not change the version.",
-            valueName: "number"
+            valueName: "number",
+            visibility: .hidden
         )
     )
     var ifVersion: Int?
@@ -132,7 +121,8 @@ struct Deploy: Verb {
         inversion: .prefixedNo,
         help: ArgumentHelp(
             "Back up the app first, for 'sctl rollback --with-data'. (default: if backups are on and a service with "
-                + "a volume gets a new image from a registry)"
+                + "a volume gets a new image from a registry)",
+            visibility: .hidden
         )
     )
     var backup: Bool?
@@ -141,6 +131,9 @@ struct Deploy: Verb {
         guard fromDocker == nil || up.services.isEmpty else {
             throw ValidationError("--from-docker moves the whole project; leave out the service names")
         }
+        guard promote == nil || fromDocker == nil && pull == nil && !build else {
+            throw ValidationError("--promote chooses the images; leave out --build, --pull and --from-docker")
+        }
     }
 
     func run() async throws { try await deploy(likeOriginal: false) }
@@ -148,20 +141,48 @@ struct Deploy: Verb {
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
     ///   replicas of a new app.
     func deploy(likeOriginal: Bool) async throws {
-        // Validate all files before deploying any of them.
-        let projects = try input.projects(enabling: up.services, console: console)
+        var options = try input.options(enabling: up.services, console: console)
+        let drafts = options.drafts
         var command = self
-        command.globals.domains = projects.flatMap(\.app.domains)
-        do {
-            try await command.withOneConnection {
-                try await command.deploy(projects, with: $0, likeOriginal: likeOriginal)
+        command.globals.domains = drafts.flatMap { (try? $0.validated().app.domains) ?? [] }
+        try await command.withOneConnection { client in
+            do {
+                if drafts.first?.composeName != nil {
+                    options = try await client.addingRememberedFiles(to: options, in: ".")
+                }
+            } catch {
+                // A mistake in the files is worth knowing even if the cluster is down.
+                for project in try options.projects(console: console) {
+                    _ = try Deployment(
+                        unprepared: project,
+                        client: client,
+                        options: self.options(for: "", client: client, tags: TemporaryTags())
+                    ) { _ in }
+                }
+                throw error
             }
-        } catch {
-            throw Failure(error, offeringFixesOf: projects) ?? error
+            let docker = try fromDocker.map { try DockerHost($0) }
+            if let docker, let draft = drafts.first { try docker.keepFiles(of: draft, in: &options) }
+            if drafts.first?.impliedOverride != nil, !likeOriginal, let override = options.drafts.first?.impliedOverride
+            {
+                try options.chooseOverride(override, console: console)
+            }
+            // Validate all files before deploying any of them.
+            let projects = try options.projects(console: console)
+            do {
+                try await command.deploy(projects, with: client, from: docker, likeOriginal: likeOriginal)
+            } catch {
+                throw Failure(error, offeringFixesOf: projects) ?? error
+            }
         }
     }
 
-    private func deploy(_ projects: [ComposeProject], with client: ClusterClient, likeOriginal: Bool) async throws {
+    private func deploy(
+        _ projects: [ComposeProject],
+        with client: ClusterClient,
+        from docker: DockerHost?,
+        likeOriginal: Bool
+    ) async throws {
         let counter = ByteCounter(console: console, mode: progress.progress)
         defer { counter.finish() }
         let report: ClusterClient.ProgressHandler = { [console] event in
@@ -177,7 +198,11 @@ struct Deploy: Verb {
             var deployment = deployment
             try await deployment.upload(progress: report)
             counter.finish()
-            try await follow(progress.progress, creating: deployment.name, printsResult: !likeOriginal) {
+            try await follow(
+                verbose || likeOriginal ? progress.progress : progress.progress.brief,
+                creating: deployment.name,
+                printsResult: !likeOriginal
+            ) {
                 [deployment] in
                 try await deployment.run(progress: $0)
             }
@@ -188,24 +213,23 @@ struct Deploy: Verb {
         var deployments: [Deployment] = []
         for project in projects {
             if !dry.dryRun, !likeOriginal {
+                let files = project.document.fileNames.joined(separator: ", ")
                 console.note(
-                    "Deploying \(project.app.name) to \(try globals.endpoint()) with \(project.recordedOptions)"
-                        .singleLine
+                    "Deploying \(project.app.name) to \(try globals.endpoint().clusterName) from \(files)".singleLine
                 )
             }
             var options = options(for: project.app.name, client: client, tags: tags)
             options.isOriginalCreate = likeOriginal
-            if let fromDocker {
+            if let docker {
                 let deployment = try Deployment(
-                    of: project.spec,
-                    in: project,
+                    unprepared: project,
                     client: client,
                     options: options,
                     progress: report
                 )
                 return try await DockerMove.perform(
                     deployment,
-                    from: fromDocker,
+                    from: docker,
                     by: self,
                     progress: report,
                     deploy: run
@@ -230,13 +254,20 @@ struct Deploy: Verb {
             app: app,
             console: console,
             progress: progress.progress,
-            isQuiet: globals.quiet,
-            trustsBuilds: trustBuilds
+            isQuiet: globals.quiet
+                || !verbose
+                    && (progress.progress == .none || progress.progress == .auto && console.terminalSize() == nil),
+            isBrief: !verbose && progress.progress != .plain,
+            trustsBuilds: input.allow.contains(.unsafeBuild)
         )
         options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1, tags: tags) }
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
-        options.acceptedRisks = yes ? Set(DeployRisk.Kind.allCases) : []
-        options.allowsEmptyVolumes = volumes.allowEmptyVolumes
+        options.promotesFrom = promote
+        options.repeatsAdvice = verbose || dry.dryRun
+        options.acceptedRisks = Set(
+            DeployRisk.Kind.allCases.filter { yes && !$0.isLastingExposure || input.allow.contains(.risk($0)) }
+        )
+        options.allowsEmptyVolumes = input.allow.contains(.emptyVolumes)
         options.onConflict = onConflict
         options.untracked = Dictionary(untracked) { $1 }
         if console.isInteractive, !dry.dryRun { options.prompts = TerminalPrompts(console: console) }

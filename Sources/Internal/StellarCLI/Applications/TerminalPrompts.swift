@@ -41,10 +41,10 @@ extension [DeployQuestion] {
     /// The lines that name the flags which answer these questions.
     var advice: [String] {
         var lines: [String] = []
-        var hasRisk = false
+        var kinds: [DeployRisk.Kind] = []
         for question in self {
             switch question {
-            case .risk: hasRisk = true
+            case .risk(let risk): kinds.append(risk.kind)
             case .untrackedFiles(let mount, _):
                 lines.append("\(TerminalPrompts.untrackedQuestion(for: mount)) Add one of these:")
                 lines += TerminalPrompts.untrackedChoices.map { "  \($0.flag(for: mount.singleLine))\($1)" }
@@ -57,6 +57,6 @@ extension [DeployQuestion] {
                 ]
             }
         }
-        return (hasRisk ? ["To deploy anyway, add --yes."] : []) + lines
+        return (kinds.isEmpty ? [] : ["To deploy anyway, add \(Consent.option(for: kinds))"]) + lines
     }
 }

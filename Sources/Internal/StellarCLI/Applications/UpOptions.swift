@@ -8,25 +8,31 @@ struct UpOptions: ParsableArguments {
 
     @Argument(
         help: ArgumentHelp(
-            "Build and deploy only these services and their dependencies. (default: all)",
+            "Deploy only these services and their dependencies.",
             valueName: "service"
         )
     )
     var services: [String] = []
 
-    @Flag(help: "Do not deploy the dependencies of the named services.")
+    @Flag(help: ArgumentHelp("Do not deploy the dependencies of the named services.", visibility: .hidden))
     var noDeps = false
 
-    @Flag(help: "Replace the containers even if nothing has changed.")
+    @Flag(help: ArgumentHelp("Replace the containers even if nothing has changed.", visibility: .hidden))
     var forceRecreate = false
 
-    @Flag(help: "Remove the services that the file no longer has. A deploy of all services always does.")
+    @Flag(
+        help: ArgumentHelp(
+            "Remove the services that the file no longer has. A deploy of all services always does.",
+            visibility: .hidden
+        )
+    )
     var removeOrphans = false
 
     @Option(
         help: ArgumentHelp(
             "Use this number of replicas instead of the file's, or one set with 'sctl scale'. Can be repeated.",
-            valueName: "service=number"
+            valueName: "service=number",
+            visibility: .hidden
         ),
         transform: { text in
             let parts = text.split(separator: "=")
@@ -40,17 +46,25 @@ struct UpOptions: ParsableArguments {
 
     @Flag(
         name: [.long, .customShort("d")],
-        help: "With 'sctl up', exit when the app is ready, instead of following its logs. So does --wait."
+        help: ArgumentHelp(
+            "With 'sctl up', exit when the app is ready, instead of following its logs. So does --wait.",
+            visibility: .hidden
+        )
     )
     var detach = false
 
     // `sctl up` stands for `sctl deploy --start --follow`.
-    @Flag(help: .hidden) var start = false
-    @Flag(help: .hidden) var follow = false
+    @Flag(help: ArgumentHelp("Also start stopped services, as 'sctl up' does.", visibility: .hidden))
+    var start = false
+    @Flag(help: ArgumentHelp("Then follow the logs, as 'sctl up' does.", visibility: .hidden))
+    var follow = false
 
-    @Flag(help: .hidden) var timestamps = false
-    @Flag(help: .hidden) var noColor = false
-    @Flag(help: .hidden) var noLogPrefix = false
+    @Flag(help: ArgumentHelp("With --follow, show timestamps.", visibility: .hidden))
+    var timestamps = false
+    @Flag(help: ArgumentHelp("With --follow, use no colors.", visibility: .hidden))
+    var noColor = false
+    @Flag(help: ArgumentHelp("With --follow, leave out the replicas' names.", visibility: .hidden))
+    var noLogPrefix = false
 
     func apply(to options: inout DeployOptions) {
         options.services = Set(services)

@@ -3,12 +3,11 @@ import ArgumentParser
 struct ClusterGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Create, upgrade and inspect the cluster, and manage access.",
+        abstract: "Create, upgrade and check the cluster.",
         subcommands: [
-            ClusterInit.self, ClusterUpgrade.self, ClusterNodes.self,
-            ClusterHealth.self,
-            ClusterQuarantineGroup.self, ClusterAdmission.self, ClusterAdmit.self, ClusterTokenGroup.self,
-            ClusterAccessGroup.self, ClusterRotate.self,
+            ClusterInit.self, ClusterUpgrade.self, ClusterHealth.self, ClusterEncrypt.self, ClusterRotate.self,
+            ClusterToken.self,
+            ClusterAdmission.self, ClusterAdmit.self, ClusterQuarantineGroup.self, ClusterNodes.self,
         ]
     )
 }

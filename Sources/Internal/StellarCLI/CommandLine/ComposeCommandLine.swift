@@ -51,6 +51,11 @@ struct ComposeCommandLine {
         guard let name = rest.popFirst() else { return }
         typed = name
         var words = [name]
+        // With its volumes, a project goes altogether.
+        if name == "down", rest.contains(where: ["-v", "--volumes"].contains) {
+            rest = ["rm"] + rest.filter { $0 != "--remove-orphans" } + moved
+            return try readCommand()
+        }
         // After an option, a word may be its value.
         var operands = Array(rest)
         if case .advice? = ComposeEquivalents.command(name, services: []), rest.contains(where: { $0.hasPrefix("-") }) {
@@ -141,7 +146,7 @@ struct ComposeCommandLine {
     private mutating func isGlobal(_ name: String, value: String?) -> Bool {
         switch name {
         case "-q", "--quiet":
-            command != "convert" && (result + rest).contains { $0.hasPrefix("-o") || $0.hasPrefix("--output") }
+            command != "config" && (result + rest).contains { $0.hasPrefix("-o") || $0.hasPrefix("--output") }
         case "-o", "--output": value.flatMap(OutputStyle.init(rawValue:)) != nil
         case "-a" where command == "cp": rest.count != 2 || result.last != "cp"
         case "-a": value.map { !$0.hasPrefix("-") && !services.contains($0) } ?? false

@@ -79,7 +79,7 @@ enum ComposeEquivalents {
         .advice("Set \(key) for the service in the compose file, and run: \(Remedy("up", "-d", "SERVICE"))")
     }
 
-    private static let listings = ["ps", "ls", "top", "images", "volumes", "version", "convert"]
+    private static let listings = ["ps", "ls", "top", "images", "volumes", "version", "config"]
     private static let changes = ["deploy", "rm", "scale", "start", "stop", "restart"]
     private static let readers = listings + ["logs", "events", "ports"]
     private static let others = ["exec", "run", "cp"]
@@ -166,7 +166,7 @@ enum ComposeEquivalents {
 
     private static let removals = [
         Row(["deploy"], "-V", "--renew-anon-volumes", is: deletingVolumes),
-        Row(["rm", "stop"], "-v", "--volumes", is: deletingVolumes),
+        Row(["stop"], "-v", "--volumes", is: deletingVolumes),
         Row(["stop", "run"], "--remove-orphans", is: .ignore),
         Row(["stop"], "--rmi", is: .advice("To remove the cluster's unused images: \(Remedy("images", "prune"))")),
         Row(["rm"], "-s", "--stop", is: .ignore),
@@ -182,7 +182,7 @@ enum ComposeEquivalents {
     ]
 
     private static let deletingVolumes = Equivalent.advice(
-        "It would delete the cluster's data. To do that, run \(Remedy("rm")), find the volume with \(Remedy("volumes", "list")), and run: \(Remedy("volumes", "delete", "APP.VOLUME"))"
+        "To remove the app with all of its data: \(Remedy("rm", "--volumes"))"
     )
 
     private static let containers = [
@@ -275,11 +275,10 @@ enum ComposeEquivalents {
             "--protocol",
             is: .advice("To list the ports with their protocols: \(Remedy("ports", "SERVICE"))")
         ),
-        Row(["convert"], "-q", "--quiet", is: .use(["--quiet", "--check"])),
-        Row(["convert"], "-o", "--output", is: .advice("To save the app file: \(Remedy("config")) > FILE")),
+        Row(["config"], "-q", "--quiet", is: .use(["--quiet", "--check"])),
+        Row(["config"], "-o", "--output", is: .advice("To save the app file: \(Remedy("config")) > FILE")),
         Row(
-            ["convert"],
-            "--environment",
+            ["config"],
             "--hash",
             "--lock-image-digests",
             "--models",

@@ -67,7 +67,21 @@ struct Failure: Error, Equatable, JSONMessage {
 
     /// The text for stderr.
     var text: String {
-        (messages.map { "Error: \($0)" } + notes).map(\.singleLine).joined(separator: "\n")
+        (messages.map { Self.withRemediesOnOwnLines("Error: \($0)".singleLine) } + notes.map(\.singleLine)).joined(
+            separator: "\n"
+        )
+    }
+
+    /// Starts a new line at each sentence that names a command or an option, other than the first.
+    private static func withRemediesOnOwnLines(_ message: String) -> String {
+        let sentences = message.split(separator: ". ", omittingEmptySubsequences: false)
+        return sentences.dropFirst().reduce(String(sentences[0])) { text, sentence in
+            let isRemedy =
+                sentence.first?.isUppercase == true && (sentence.contains("sctl ") || sentence.contains(" --"))
+            // A full stop after a command would be copied with it.
+            let endsWithCommand = text.split(separator: "\n").last?.contains(": sctl ") == true
+            return isRemedy ? "\(text)\(endsWithCommand ? "" : ".")\n\(sentence)" : "\(text). \(sentence)"
+        }
     }
 
     /// An error of the HTTP API, with the notes and the exit code.
@@ -144,10 +158,10 @@ extension Failure {
         let fix: String? =
             switch error.tls?.code {
             case .untrusted?, .refused?:
-                "the cluster may have a new CA; get a new login file with \(Remedy("cluster", "access", "grant"))"
+                "the cluster may have a new CA; get a new login file with \(Remedy("access", "grant"))"
             case .expired?: "check the clocks of this machine and of the node"
             case .refusedAsExpired?:
-                "get a new login file with \(Remedy("cluster", "access", "grant")), and log in again"
+                "get a new login file with \(Remedy("access", "grant")), and log in again"
             case .notTLS?: "check the address: a node's API uses port 9000 by default"
             default: nil
             }

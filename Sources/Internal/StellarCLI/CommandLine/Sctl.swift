@@ -4,20 +4,8 @@ import ArgumentParser
 struct Sctl: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sctl",
-        abstract: "Deploy and manage apps on a Stellar cluster.",
+        abstract: "Deploy Compose apps to your own servers.",
         usage: "sctl [global options] <command> ...",
-        discussion: """
-            EXAMPLES:
-              sctl cluster init root@host      Install Stellar on a server
-              sctl deploy                      Deploy compose.yaml from this directory
-              sctl deploy -f shop.yaml         Deploy an app, or update it
-              sctl ls                          List the apps
-              sctl logs -f shop                Follow an app's logs
-              sctl scale shop.web 3            Run three replicas of a service
-              sctl exec shop.web.0 sh          Open a shell in a replica
-              sctl rollback shop               Roll back to the previous version
-              sctl why shop                    Find out why an app is not running
-            """,
         groupedSubcommands: [
             CommandGroup(
                 name: "App",
@@ -41,19 +29,18 @@ struct Sctl: AsyncParsableCommand {
             CommandGroup(
                 name: "Storage and network",
                 subcommands: [
-                    VolumesGroup.self, BackupsGroup.self, ImagesGroup.self, RegistryGroup.self, ProxyGroup.self,
+                    VolumesGroup.self, BackupsGroup.self, ImagesGroup.self, ProxyGroup.self,
                     Ports.self,
                     NameserverGroup.self,
-                    NetworkGroup.self,
                 ]
             ),
             CommandGroup(
                 name: "Cluster",
-                subcommands: [ClusterGroup.self, NodeGroup.self]
+                subcommands: [ClusterGroup.self, NodeGroup.self, AccessGroup.self]
             ),
             CommandGroup(
                 name: "Client",
-                subcommands: [Login.self, Logout.self, ContextGroup.self, VersionShow.self, CompletionScript.self]
+                subcommands: [Login.self, ContextGroup.self, VersionShow.self, CompletionScript.self]
             ),
         ]
     )

@@ -63,7 +63,7 @@ enum SctlExit: Int32, CaseIterable {
         }
     }
 
-    /// The list of exit codes that `sctl --help` shows.
+    /// The list of exit codes that `sctl help exit-codes` shows.
     static var table: String {
         "EXIT CODES:\n"
             + allCases.map { status in

@@ -21,6 +21,10 @@ package enum SctlMain {
     }
 
     static func run(arguments: [String], console: Console) async -> SctlExit {
+        if arguments.first == "help", let text = HelpText.topic(Array(arguments.dropFirst())) {
+            console.print(text)
+            return .ok
+        }
         var arguments = arguments
         let leading = LeadingOptions.extract(from: &arguments)
         var console = console
@@ -63,7 +67,7 @@ package enum SctlMain {
                 ]
                 return report(failure, asJSON: asksForJSON, to: console)
             case .help(let path):
-                console.print(HelpText.arranged(Sctl.helpMessage(for: CommandTopics.command(at: path))))
+                console.print(HelpText.brief(Sctl.helpMessage(for: CommandTopics.command(at: path))))
                 return .ok
             case .parse(let path, let own):
                 var style: OutputStyle? = asksForJSON ? .json : nil
@@ -104,6 +108,9 @@ package enum SctlMain {
         var endpoint: StellarEndpoint?
         do {
             var command = try parse()
+            if LeadingOptions.current.environment != nil, !LeadingOptions.actsOnProject(path) {
+                throw ValidationError("this command is not about one project, so it takes no --environment")
+            }
             let globals = (command as? any Verb)?.globals
             style = globals?.style
             if let globals { console.remedies.cluster = globals.clusterArguments }
@@ -130,7 +137,7 @@ package enum SctlMain {
             guard Sctl.exitCode(for: error) == .success else {
                 return parseFailure(error) ?? Failure(error, endpoint: endpoint)
             }
-            console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
+            console.print(HelpText.brief(Sctl.fullMessage(for: error)))
             return nil
         }
     }

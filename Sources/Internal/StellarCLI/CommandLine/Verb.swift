@@ -67,9 +67,9 @@ extension AppVerb {
 extension CommandConfiguration {
     /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
-        "deploy": ["up", "create"], "convert": ["config"], "top": ["stats"], "uncordon": ["undrain"], "list": ["ls"],
+        "deploy": ["up", "create"], "config": ["convert"], "top": ["stats"], "uncordon": ["undrain"], "list": ["ls"],
         "delete": ["rm", "remove"], "remove": ["rm"],
-        "nodes": ["list", "ls"], "export": ["backup"], "import": ["restore"], "ports": ["port"],
+        "export": ["backup"], "import": ["restore"], "ports": ["port"],
     ]
 
     /// Returns the configuration for a leaf command.

@@ -12,7 +12,7 @@ enum NameCompletion {
     static let apps = names("sctl ls -o name")
     static let jobs = names("sctl jobs list -A -o name")
     static let secrets = names("sctl secrets list -A -o name")
-    static let nodes = names("sctl cluster nodes -o name")
+    static let nodes = names("sctl node list -o name")
     static let images = names("sctl images list -o name")
     static let contexts = names("sctl context list | awk 'NR > 1 {print $1}'")
     static let volumes = names("sctl volumes list -A -o name")

@@ -40,7 +40,7 @@ final class DockerMove {
     /// Moves the data of a deployment that has not been prepared yet, and calls `deploy` once Docker has stopped.
     static func perform(
         _ deployment: Deployment,
-        from address: String,
+        from host: DockerHost,
         by verb: Deploy,
         progress: @escaping ClusterClient.ProgressHandler,
         deploy: (Deployment) async throws -> Void
@@ -48,7 +48,7 @@ final class DockerMove {
         var deployment = deployment
         var move: DockerMove?
         try await deployment.prepare {
-            move = try await DockerMove(&$0, from: address, by: verb)
+            move = try await DockerMove(&$0, from: host, by: verb)
             return move?.volumeIDs ?? []
         }
         guard let move, !verb.dry.dryRun else { return try await deploy(deployment) }
@@ -62,7 +62,7 @@ final class DockerMove {
     }
 
     /// Compares the deployment with what Docker runs, and prints what will move. Changes neither Docker nor the cluster.
-    private init(_ deployment: inout Deployment, from address: String, by verb: Deploy) async throws {
+    private init(_ deployment: inout Deployment, from host: DockerHost, by verb: Deploy) async throws {
         guard let compose = deployment.project, let name = compose.document.composeName else {
             throw Failure("--from-docker needs a compose file, not an app file")
         }
@@ -82,7 +82,7 @@ final class DockerMove {
             }
             return Set(try await client.volumes(of: app.name).map(\.id))
         }
-        host = try DockerHost(address)
+        self.host = host
         hostNode = try host.node(among: await verb.withClient { try await $0.cluster.nodes() })
         let volumes = try host.volumes()
         let all = try host.containers(given: volumes)
@@ -142,8 +142,8 @@ final class DockerMove {
     /// Every script needs `--yes` for the move itself, so that flag does not answer this question.
     private func confirm(_ differences: [String]) throws {
         for difference in differences { console.warn(difference.singleLine) }
-        guard !differences.isEmpty, !verb.allowDifferences else { return }
-        var advice = ["To move it with these differences, add --allow-differences."]
+        guard !differences.isEmpty, !verb.input.allow.contains(.differences) else { return }
+        var advice = ["To move it with these differences, add --allow differences."]
         if let files = containers.last?[compose: "project.config_files"].nonEmpty {
             advice.insert(
                 "Docker started it from \(files) on \(host.name). Compare your files and .env with those there."

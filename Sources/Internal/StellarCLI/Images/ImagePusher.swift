@@ -16,11 +16,13 @@ struct ImagePusher: Sendable {
     var progress: ProgressReporter.Mode
     /// Whether the builder's output is shown only if it fails.
     var isQuiet = false
+    /// Whether a build gets one line for its upload, instead of one for each layer and name.
+    var isBrief = false
     /// Whether builds may reach any file, if the builder cannot prevent that.
     var trustsBuilds = false
 
     func push(_ archive: ImageArchive, as name: String, isUploadOnly: Bool = false) async throws -> PushResult {
-        let counter = ByteCounter(console: console, mode: progress)
+        let counter = ByteCounter(console: console, mode: progress, printsTotals: !isBrief)
         defer { counter.finish() }
         // An early upload runs beside a build, which handles signals itself.
         let restoreSignal = isUploadOnly ? nil : Interruption.explainDuringUpload()
@@ -102,10 +104,11 @@ struct ImagePusher: Sendable {
             for build in group {
                 var result = try await push(tags[index], of: tool, as: build.image, exported: archives[index])
                 result.sentBytes += uploaded[build.image] ?? 0
-                console.note(result.summary)
+                if !isBrief { console.note(result.summary) }
                 results.append(result)
             }
         }
+        if isBrief { console.note("Uploaded \(HumanSize.format(results.map(\.sentBytes).reduce(0, +)))") }
         return results
     }
 
@@ -132,7 +135,7 @@ struct ImagePusher: Sendable {
                 problem,
                 status: .conflict,
                 notes: [
-                    "Nothing was deployed. If you trust the project, add --trust-builds. Otherwise \(ImageTool.upgradeAdvice)."
+                    "Nothing was deployed. If you trust the project, add --allow unsafe-build. Otherwise \(ImageTool.upgradeAdvice)."
                 ]
             )
         }
@@ -146,7 +149,10 @@ struct ImagePusher: Sendable {
         platform: String
     ) async throws {
         var build = group[0]
-        console.note("Building \(build.image) for \(platform)".singleLine)
+        console.note(
+            "Building \(group.map { Selection($0.service)?.service ?? $0.service }.joined(separator: ", ")) for \(platform)"
+                .singleLine
+        )
         // Pulling would replace the project's own base image with a registry's image of the same name.
         let usesOwnBase = builds.contains { !build.names(for: $0).isEmpty }
         if build.settings.pullsBaseImages, usesOwnBase {

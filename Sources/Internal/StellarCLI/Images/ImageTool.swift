@@ -138,12 +138,12 @@ struct ImageTool {
             // The tools' own --quiet also drops the output of a step that fails.
             let log = "\(directory)/log"
             if try Program("sh").run(["-c", #"exec env "$@" >"$0" 2>&1"#, log] + command) { return true }
-            _ = try Program("tail").run(["-n", "100", log])
+            _ = try Program("cat").run([log])
             return false
         }
         guard isBuilt else {
             throw Failure(
-                "\(program.name) could not build \(service.image) from \(build.context); nothing was deployed"
+                "\(program.name) could not build \(service.service) from \(build.context); nothing was deployed"
             )
         }
     }
@@ -166,7 +166,8 @@ struct ImageTool {
             endings.map { start + $0 }
         }
         let own = candidates.lazy.compactMap { try? FileBytes.read($0, limit: AppFile.maximumSize) }.first ?? []
-        let clutter = LocalNames.clutterPatterns.map { "\n**/\($0)" }.joined()
+        let clutter =
+            LocalNames.clutterPatterns.map { "\n**/\($0)" }.joined() + build.excludedFiles.map { "\n/\($0)" }.joined()
         try Data(own + clutter.utf8).write(to: URL(filePath: "\(copy).dockerignore"))
         return ["--file=\(copy)"] + cache + (isDocker ? [] : ["--ignorefile=\(copy).dockerignore"])
     }

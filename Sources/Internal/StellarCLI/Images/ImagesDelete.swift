@@ -1,12 +1,13 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import SwiftProtobuf
 
 struct ImagesDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove an image from all nodes.",
-        usage: "sctl [global options] images delete <image>",
+        usage: "sctl [global options] images delete <image> [--app <app>]",
         discussion: """
             You cannot remove an image of an app's current or previous version.
 
@@ -23,11 +24,18 @@ struct ImagesDelete: Verb {
     )
     var image: String?
 
+    @Option(
+        help: ArgumentHelp("Remove the image that was pushed for this app.", valueName: "app"),
+        completion: NameCompletion.apps
+    )
+    var app: String?
+
     func validate() throws { _ = try ImageArgument.required(image) }
 
     func run() async throws {
         let image = try ImageArgument.required(image)
-        let response = try await withClient(limit: nil) { try await $0.images.delete(.with { $0.name = image }) }
+        let name = app.flatMap { ImageReference(image)?.pushed(for: $0)?.description } ?? image
+        let response = try await withClient(limit: nil) { try await $0.images.delete(.with { $0.name = name }) }
         report(image, "deleted")
         console.noteMissing(response.missing)
     }

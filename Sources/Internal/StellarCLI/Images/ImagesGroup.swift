@@ -3,8 +3,11 @@ import ArgumentParser
 struct ImagesGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "images",
-        abstract: "Push, pull, list and remove images.",
-        subcommands: [ImagesList.self, ImagesPush.self, ImagesPull.self, ImagesDelete.self, ImagesPrune.self],
+        abstract: "Push, list and remove images, and log in to registries.",
+        subcommands: [
+            ImagesList.self, ImagesPush.self, ImagesPull.self, ImagesDelete.self, ImagesPrune.self, ImagesLogin.self,
+            ImagesLogout.self,
+        ],
         aliases: ["image"]
     )
 }

@@ -54,10 +54,13 @@ struct ProgressOption: ParsableArguments {
         help: ArgumentHelp(
             "How to show progress on stderr. 'plain' prints a line for each change; 'auto' uses a live display "
                 + "on a terminal.",
-            valueName: "mode"
+            valueName: "mode",
+            visibility: .hidden
         )
     )
     var progress: ProgressReporter.Mode = .auto
 }
 
-extension ProgressReporter.Mode: ExpressibleByArgument {}
+extension ProgressReporter.Mode: ExpressibleByArgument {
+    static var allValueStrings: [String] { ["auto", "plain", "none"] }
+}

@@ -76,6 +76,6 @@ struct ImagesPush: Verb {
 extension PushResult {
     var summary: String {
         let sizes = "size \(HumanSize.format(totalBytes)), transferred \(HumanSize.format(sentBytes))"
-        return "Pushed \(name) to \(nodes.joined(separator: " and ")) (\(sizes))".singleLine
+        return "Pushed \(ImageReference.shown(name)) to \(nodes.joined(separator: " and ")) (\(sizes))".singleLine
     }
 }

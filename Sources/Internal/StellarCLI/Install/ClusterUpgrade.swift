@@ -33,7 +33,7 @@ struct ClusterUpgrade: Verb {
         let hosts = try await ClusterHosts(self, context: context)
         let members = hosts.nodes
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
-            throw Failure("there is no node \(unknown); see: \(Remedy("cluster", "nodes"))", status: .notFound)
+            throw Failure("there is no node \(unknown); see: \(Remedy("node", "list"))", status: .notFound)
         }
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
         // Upgrade nodes that are down first, because the new version may fix them.

@@ -67,8 +67,7 @@ extension NodeAdd {
         func label(_ group: String) -> Remedy { Remedy("node", "label", node, "\(NodeGroups.label)=\(group)") }
         guard own != first else {
             return [
-                "\(start) Running replicas stay where they are, and global services also start on \(node).",
-                "To keep new replicas off \(node): \(label(node))",
+                "\(node) can now get new replicas and global services. To move running replicas there: \(Remedy("node", "rebalance"))"
             ]
         }
         return [
@@ -506,6 +505,9 @@ private struct Enrollment {
             }
             try await Task.sleep(for: .seconds(1))
         }
-        throw Failure("\(installer.name) has no subnet yet; see: \(Remedy("network", "list"))", status: .timedOut)
+        throw Failure(
+            "\(installer.name) has no subnet yet; see: \(Remedy("node", "list", "--network"))",
+            status: .timedOut
+        )
     }
 }

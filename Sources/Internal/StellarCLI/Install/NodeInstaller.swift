@@ -172,9 +172,11 @@ struct NodeInstaller {
     }
 
     func noteAddresses() {
-        let inner = PublicIP.contains(localAddress) ? "none" : localAddress
-        let outer = publicAddresses.isEmpty ? "none" : publicAddresses.joined(separator: ", ")
-        console.note("Addresses of \(name): private \(inner), public \(outer)".singleLine)
+        let outer =
+            publicAddresses.isEmpty
+            ? "has no public address" : "is on the internet at \(publicAddresses.joined(separator: " and "))"
+        let inner = PublicIP.contains(localAddress) ? "" : ". Its private address is \(localAddress)"
+        console.note("\(name) \(outer)\(inner)".singleLine)
         guard !publicAddresses.isEmpty else { return }
         console.note("Stellar's own ports on \(name): \(configuration.portSummary)".singleLine)
     }

@@ -12,7 +12,8 @@ struct Metrics: Verb {
 
             EXAMPLES:
               sctl metrics --node node-2
-            """
+            """,
+        shouldDisplay: false
     )
 
     @Option(

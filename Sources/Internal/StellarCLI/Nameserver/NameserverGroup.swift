@@ -5,6 +5,7 @@ struct NameserverGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "nameserver",
         abstract: "Manage the cluster's DNS records.",
+        shouldDisplay: false,
         subcommands: [
             NameserverList.self, NameserverLookup.self, NameserverCreate.self, NameserverDelete.self,
         ]

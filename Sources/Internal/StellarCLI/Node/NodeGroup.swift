@@ -3,10 +3,10 @@ import ArgumentParser
 struct NodeGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node",
-        abstract: "Add, drain and remove nodes.",
+        abstract: "List, add, drain and remove nodes.",
         subcommands: [
-            ClusterNodes.self, NodeAdd.self, NodeRemove.self, NodeCordon.self, NodeUncordon.self, NodeDrain.self,
-            NodeLabel.self,
+            NodeList.self, NodeAdd.self, NodeRemove.self, NodeCordon.self, NodeUncordon.self, NodeDrain.self,
+            NodeLabel.self, NodeRebalance.self,
         ]
     )
 }

@@ -64,7 +64,7 @@ struct NodeLabel: Verb {
         }
         let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }
         guard let node = nodes.first(where: { $0.id == request.node }) else {
-            throw Failure("there is no node \(request.node); see: \(Remedy("cluster", "nodes"))", status: .notFound)
+            throw Failure("there is no node \(request.node); see: \(Remedy("node", "list"))", status: .notFound)
         }
         render(node.labels) { Labels(node.labels).list.map { $0.singleLine + "\n" }.joined() }
     }

@@ -124,7 +124,7 @@ struct NodeRemove: Verb {
 
     private static func notFound(_ node: String) -> Failure {
         Failure(
-            "there is no node \(node); see: \(Remedy("cluster", "nodes"))",
+            "there is no node \(node); see: \(Remedy("node", "list"))",
             status: .notFound,
             notes: [
                 "To uninstall a server that was already removed, run: \(Remedy("node", "remove", "--uninstall", "USER@HOST"))"

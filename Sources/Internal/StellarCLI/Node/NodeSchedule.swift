@@ -6,7 +6,7 @@ import SwiftProtobuf
 /// The argument that names a node.
 struct NodeArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("The node's name, from 'sctl cluster nodes'.", valueName: "node"),
+        help: ArgumentHelp("The node's name, from 'sctl node list'.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -51,7 +51,7 @@ struct NodeUncordon: Verb {
         abstract: "Allow new replicas on a cordoned or drained node.",
         usage: "sctl [global options] node uncordon [--reinstate] <node>",
         discussion: """
-            Replicas do not move back automatically. To spread them again, use 'sctl apps rebalance'.
+            Replicas do not move back automatically. To spread them again, use 'sctl node rebalance'.
 
             EXAMPLES:
               sctl node uncordon node-2
@@ -80,6 +80,6 @@ struct NodeUncordon: Verb {
         }
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")
-        console.note("replicas do not move back automatically; to spread them, run: \(Remedy("apps", "rebalance"))")
+        console.note("replicas do not move back automatically; to spread them, run: \(Remedy("node", "rebalance"))")
     }
 }

@@ -6,9 +6,11 @@ final class ByteCounter: Sendable {
     private let console: Console
     private let mode: ProgressReporter.Mode
     private let isLive: Bool
+    private let printsTotals: Bool
     private let state = Mutex((title: "", sent: UInt64(0), due: ContinuousClock.now))
 
-    init(console: Console, mode: ProgressReporter.Mode) {
+    init(console: Console, mode: ProgressReporter.Mode, printsTotals: Bool = true) {
+        self.printsTotals = printsTotals
         self.console = console
         self.mode = mode
         isLive = mode == .auto && console.terminalSize() != nil
@@ -33,7 +35,9 @@ final class ByteCounter: Sendable {
     func finish() {
         state.withLock { state in
             let line = "\(state.title): \(HumanSize.format(state.sent))"
-            if !state.title.isEmpty { console.note((isLive ? "\r\u{1B}[K" : "") + line.singleLine) }
+            if !state.title.isEmpty {
+                console.writeError((isLive ? "\r\u{1B}[K" : "") + (printsTotals ? line.singleLine + "\n" : ""))
+            }
             state.title = ""
         }
     }

@@ -42,6 +42,19 @@ struct ProgressModel {
         rows.filter { ($0.state == .waiting || $0.state == .deleting) && !$0.message.isEmpty }
     }
 
+    /// A line for each service that the command has changed, and for each replica that is still waiting.
+    var outcomes: [String] {
+        let done = rows.filter { $0.condition == .done && ($0.version.map { $0 == .new } ?? $0.wasBusy) }
+        let services = Dictionary(grouping: done) {
+            ContainerID($0.name)?.service ?? "\(Selection($0.name)?.service ?? $0.name) (pre_start)"
+        }
+        return services.sorted { $0.key < $1.key }.map { service, rows in
+            let nodes = Set(rows.map(\.node)).filter { !$0.isEmpty }.sorted().joined(separator: ", ")
+            let count = rows.count > 1 ? "\(rows.count) replicas " : ""
+            return "  \(service): \(count)\(rows[0].displayState)" + (nodes.isEmpty ? "" : " on \(nodes)")
+        } + waiting.map(\.line)
+    }
+
     /// Updates the model with an event.
     ///
     /// - Parameter now: The time since the start of the command.
@@ -64,9 +77,9 @@ struct ProgressModel {
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {
         let isOfSlot = !event.slot.isEmpty
-        // Replicas on the same node share a download, so key it by image and node. Drop the digest, which would crowd
-        // out the rest of the line.
-        let image = event.image.isEmpty ? "image of \(event.slot)" : String(event.image.prefix { $0 != "@" })
+        // Replicas on the same node share a download, so key it by image and node. A digest would crowd out the rest of
+        // the line.
+        let image = event.image.isEmpty ? "image of \(event.slot)" : ImageReference.shown(event.image)
         let name = isOfSlot ? "\(image) on \(event.node)" : event.layer
         var download = downloadIndex[name].map { downloads[$0] } ?? Download(name: name)
         let before = download.status

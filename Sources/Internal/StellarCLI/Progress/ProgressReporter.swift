@@ -9,7 +9,14 @@ final class ProgressReporter: Sendable {
         case auto
         case plain
         case none
+        /// Like ``auto``, but a command that goes well shows only its outcome for each service.
+        case brief
+
+        var brief: Self { self == .auto ? .brief : self }
     }
+
+    /// How long a brief log stays silent about a command that has not finished.
+    private static let briefPatience = Duration.seconds(30)
 
     /// The time between redraws. Faster updates would not be visible and would slow the terminal down.
     private static let interval = Duration.milliseconds(80)
@@ -19,6 +26,8 @@ final class ProgressReporter: Sendable {
         var painter = TerminalPainter()
         /// Lines to print above the next frame.
         var pendingText: [String] = []
+        /// The plain lines that a brief log has held back, in case the command fails.
+        var heldLines: [String] = []
         var dirty = false
         var drawnSecond: Int64 = 0
     }
@@ -26,21 +35,25 @@ final class ProgressReporter: Sendable {
     private enum Form {
         case terminal
         case plain
+        case briefLog
         case none
     }
 
     private let console: Console
+    private let isBrief: Bool
     private let form: Form
     private let start = ContinuousClock.now
     private let state = Mutex(State())
 
     init(console: Console, mode: Mode) {
         self.console = console
+        isBrief = mode == .brief
         form =
             switch mode {
             case .none: .none
             case .plain: .plain
             case .auto: console.terminalSize() == nil ? .plain : .terminal
+            case .brief: console.terminalSize() == nil ? .briefLog : .terminal
             }
     }
 
@@ -56,8 +69,44 @@ final class ProgressReporter: Sendable {
             if form == .terminal { state.pendingText += event.logLines + event.notes }
             return state.model.apply(event, at: .now - start)
         }
-        guard form != .terminal else { return }
-        for line in form == .plain ? lines : event.logLines { console.writeError(line + "\n") }
+        switch form {
+        case .terminal: break
+        case .plain: write(lines)
+        case .none: write(event.logLines)
+        case .briefLog:
+            write(
+                state.withLock { state in
+                    guard !state.model.hasFailed else { return exchange(&state.heldLines, with: []) + lines }
+                    if state.heldLines.count < ProgressModel.limit {
+                        state.heldLines += lines.dropLast(event.logLines.count + event.notes.count)
+                    }
+                    return event.logLines + event.notes
+                }
+            )
+        }
+    }
+
+    private func write(_ lines: [String]) {
+        for line in lines { console.writeError(line + "\n") }
+    }
+
+    private func logBriefly<Result: Sendable>(
+        during work: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        let reminder = Task {
+            while (try? await Task.sleep(for: Self.briefPatience)) != nil {
+                write(model.rows.filter { $0.condition == .busy }.map(\.line))
+            }
+        }
+        defer { reminder.cancel() }
+        do {
+            let result = try await work()
+            write(model.outcomes)
+            return result
+        } catch {
+            write(state.withLock { exchange(&$0.heldLines, with: []) })
+            throw error
+        }
     }
 
     /// Runs `work` and keeps the display up to date until it finishes.
@@ -69,7 +118,9 @@ final class ProgressReporter: Sendable {
     ) async throws -> Result {
         Interruption.watch(hidesCursor: form == .terminal, farewell: farewell)
         defer { Interruption.unwatch() }
-        guard form == .terminal else { return try await work() }
+        guard form == .terminal else {
+            return form == .briefLog ? try await logBriefly(during: work) : try await work()
+        }
         console.writeError(TerminalPainter.hideCursor)
         defer { console.writeError(TerminalPainter.showCursor) }
         do {
@@ -129,7 +180,10 @@ final class ProgressReporter: Sendable {
     private func drawFinal(failure: String?) {
         guard let columns = console.terminalSize()?.columns else { return }
         let text = state.withLock { state in
-            let lines = ProgressFrame.finalLines(state.model, columns: columns, elapsed: .now - start, failure: failure)
+            let lines =
+                isBrief && failure == nil && !state.model.hasFailed
+                ? state.model.outcomes
+                : ProgressFrame.finalLines(state.model, columns: columns, elapsed: .now - start, failure: failure)
             return state.painter.paint([], below: state.pendingText + lines)
         }
         console.writeError(text)

@@ -27,6 +27,9 @@ struct ProgressRow: Equatable {
     var reason: String { failure ?? message }
     var isLeaving: Bool { state == .deleting || state == .removed }
 
+    /// Whether the command had to wait for it, unlike for a replica that it left alone.
+    var wasBusy: Bool { start != nil }
+
     var condition: Condition {
         guard failure == nil else { return .failed }
         return switch state {

@@ -8,6 +8,7 @@ struct LeadingOptions: Equatable {
     @TaskLocal static var current = LeadingOptions()
 
     var name: String?
+    var environment: String?
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
@@ -17,13 +18,20 @@ struct LeadingOptions: Equatable {
     var cluster: [String] = []
 
     var projectOptions: ComposeProject.Options {
-        ComposeProject.Options(files: files, name: name, profiles: profiles, envFiles: envFiles)
+        ComposeProject.Options(
+            files: files,
+            name: name,
+            profiles: profiles,
+            envFiles: envFiles,
+            environment: environment
+        )
     }
 
     /// The options that select the project, as arguments.
     var project: [String] {
         let options = [
-            ("-p", name.map { [$0] } ?? []), ("-f", files), ("--env-file", envFiles), ("--profile", profiles),
+            ("-p", name.map { [$0] } ?? []), ("--environment", environment.map { [$0] } ?? []), ("-f", files),
+            ("--env-file", envFiles), ("--profile", profiles),
         ]
         return options.flatMap { flag, values in values.flatMap { [flag, $0] } } + trailing
     }
@@ -31,11 +39,22 @@ struct LeadingOptions: Equatable {
     /// After these commands, the options mean the same as before them.
     static let deployCommands = ["up", "deploy"]
 
-    private enum Kind: Sendable { case name, file, envFile, profile }
+    /// Whether the command at a path can be limited to the project's app. Any other would ignore `--environment`.
+    static func actsOnProject(_ path: [String]) -> Bool {
+        let others = [
+            "access", "alerts", "cluster", "context", "dashboard", "images", "login", "metrics", "nameserver", "node",
+            "proxy",
+            "backups setup",
+        ]
+        return [["proxy", "logs"], ["node", "rebalance"]].contains(path)
+            || !others.contains { path.starts(with: $0.split(separator: " ").map(String.init)) }
+    }
+
+    private enum Kind: Sendable { case name, environment, file, envFile, profile }
 
     private static let kinds: [String: Kind] = [
         "-p": .name, "--project-name": .name, "-f": .file, "--file": .file,
-        "--env-file": .envFile, "--profile": .profile,
+        "--env-file": .envFile, "--profile": .profile, "--environment": .environment,
     ]
 
     /// The spellings of the options, each of which takes a value.
@@ -63,7 +82,9 @@ struct LeadingOptions: Equatable {
                 continue
             }
             let flag = parts[0]
-            if command == nil, let kind = kinds[flag] {
+            // No command has another meaning for --environment.
+            if let kind = kinds[flag], command == nil || kind == .environment && !deployCommands.contains(command ?? "")
+            {
                 options.add(value, as: kind)
                 arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
                 continue
@@ -88,6 +109,7 @@ struct LeadingOptions: Equatable {
     private mutating func add(_ value: String, as kind: Kind) {
         switch kind {
         case .name: name = value
+        case .environment: environment = value
         case .file: files.append(value)
         case .envFile: envFiles.append(value)
         case .profile: profiles.append(value)

@@ -24,7 +24,7 @@ struct NameResolver {
     @TaskLocal private static var hint: Hint?
 
     let project: ProjectOutline
-    /// Whether `-p` named the project. All names then belong to it.
+    /// Whether `-p` or `--environment` named the project. All names then belong to it.
     let isNamed: Bool
     /// The cluster's name in confirmation prompts.
     let cluster: String

@@ -14,7 +14,11 @@ struct ProjectOption: ParsableArguments {
     )
     var projectName: String?
 
-    /// Finds the project, and says whether `-p` named it. A broken project is an error only if an option selected it.
+    /// Declared for the help. ``LeadingOptions`` has the value.
+    @Option(help: ArgumentHelp("Act on this environment's app, such as staging.", valueName: "name"))
+    private var environment: String?
+
+    /// Finds the project, and says whether `-p` or `--environment` named it. A broken project is an error only if an option selected it.
     static func load(
         named name: String?,
         options: ComposeProject.Options = LeadingOptions.current.projectOptions
@@ -24,9 +28,12 @@ struct ProjectOption: ParsableArguments {
         // An unset shell variable must not select this directory's project.
         guard options.name != "" else { throw ValidationError("the project name is empty") }
         let project = ProjectOutline.load(in: ".", options: options)
-        let isNamed = options.name != nil
+        let isNamed = options.name != nil || options.environment != nil
         if let problem = project.problem, isNamed || !options.files.isEmpty || !options.chosenEnvFiles.isEmpty {
             throw Failure(problem.singleLine, status: .badAppFile)
+        }
+        guard project.app != nil || options.environment == nil else {
+            throw Failure("--environment needs a project. Run the command in its directory, or add -p NAME")
         }
         return (project, isNamed)
     }

@@ -13,7 +13,7 @@ struct ProxyGroup: AsyncParsableCommand {
             delete-cert, which apply to all nodes.
             """,
         subcommands: [
-            ProxyList.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
+            ProxyList.self, ProxyLogs.self, ProxyAddCert.self, ProxyDeleteCert.self,
             ProxyConfig.self,
         ]
     )
@@ -23,7 +23,7 @@ struct ProxyList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List host names and check the replicas behind them.",
-        usage: "sctl [global options] proxy list [--status]",
+        usage: "sctl [global options] proxy list [--status | --certs]",
         discussion: "The contacted node connects to each replica, and reports the latency or the error."
     )
 
@@ -32,7 +32,11 @@ struct ProxyList: Verb {
     @Flag(help: "Show the proxy's state and ports, and the app of each host name, instead.")
     var status = false
 
+    @Flag(help: "List the TLS certificates instead, with their issuers, expiry times and problems.")
+    var certs = false
+
     func run() async throws {
+        if certs { return try await listCertificates() }
         if status {
             let state = try await withClient { try await $0.proxy.status() }
             return render(state) { Self.text(state) }
@@ -69,21 +73,8 @@ struct ProxyList: Verb {
             status.proxyState == .running && !status.reason.isEmpty ? "Problem: \(status.reason.singleLine)\n" : ""
         return "The proxy \(state).\n" + problem + (status.hosts.isEmpty ? "" : "\n\(table.text)")
     }
-}
 
-struct ProxyCerts: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "certs",
-        abstract: "List TLS certificates.",
-        usage: "sctl [global options] proxy certs",
-        discussion: """
-            Shows each certificate's issuer and expiry time, and the reason if it could not be obtained.
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
+    private func listCertificates() async throws {
         let certificates = try await withClient { try await $0.proxy.certificates() }
         render(certificates) { Self.table(certificates, now: Int64(time(nil))) }
         if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {

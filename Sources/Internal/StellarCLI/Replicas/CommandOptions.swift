@@ -6,7 +6,7 @@ import StellarPlatform
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
     /// Docker's flag. It matters only in the background, where sctl would otherwise leave the terminal alone.
-    @Flag(name: .shortAndLong, help: .hidden)
+    @Flag(name: .shortAndLong, help: ArgumentHelp("Accepted for compatibility with Docker.", visibility: .hidden))
     var interactive = false
 
     @Flag(name: .shortAndLong, help: "Allocate a terminal, even if stdout is not one.")

@@ -87,7 +87,7 @@ struct Ps: AppVerb {
                 [
                     replica.name, node, state + health,
                     isUp ? status.startedAt.age(now: now) : "", "\(status.restarts)",
-                    status.address, replica.image,
+                    status.address, ImageReference.shown(replica.image),
                 ] + (isWide ? [String(replica.imageDigest.prefix(19)), "\(status.pid)", status.reason] : [])
             )
         }

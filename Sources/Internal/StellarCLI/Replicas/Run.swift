@@ -16,8 +16,7 @@ struct Run: Verb {
             treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
             sctl exits with the command's exit code, with 127 if the command is not found, or with 125 if sctl fails.
 
-            A service runs as it is deployed. Its short name is refused if the project's variables, image name or \
-            command differ from that; APP.SERVICE skips this check. Nothing is built.
+            A service runs as it is deployed, whatever your files say now. Nothing is built.
 
             As in Docker, the command is passed to the entrypoint. A command after -- replaces the entrypoint instead. \
             Input and the terminal work as in 'sctl exec'. To name the project, write 'sctl -p APP run'.
@@ -52,7 +51,8 @@ struct Run: Verb {
     var entrypoint: String?
 
     /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: .hidden) var noDeps = false
+    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
+    var noDeps = false
 
     @Argument(
         parsing: .captureForPassthrough,
@@ -107,51 +107,19 @@ struct Run: Verb {
         return .image(name)
     }
 
-    /// Refuses a service whose local settings are not the deployed ones. Compose would use the local ones, which may
-    /// point to another database.
+    /// Throws if the service is not deployed, or if the checkout lacks one of the app's files.
     private func checkIsDeployed(_ key: String, as fullName: String, client: ClusterClient) async throws {
         guard let selection = Selection(fullName), let name = selection.service else { return }
-        guard let deployed = try await client.definition(of: selection.app).app.service(named: name) else {
+        guard try await client.definition(of: selection.app).app.service(named: name) != nil else {
             throw Failure("\(fullName) is not deployed; to deploy it: \(Remedy("up", "-d", key))", status: .notFound)
         }
-        var input = LeadingOptions.current.projectOptions
-        input.services = [key]
-        let asDeployed = "To use the deployed settings, write \(fullName) instead of \(key)."
-        let local: Service?
-        do {
-            local = try ComposeProject(options: input).app.service(named: name)
-        } catch {
-            throw Failure(error.diagnostics.map(\.description), status: .badAppFile, notes: [asDeployed])
-        }
-        guard let changes = local.map({ differences(between: $0, and: deployed) }), !changes.isEmpty else { return }
+        let options = try await client.addingRememberedFiles(to: LeadingOptions.current.projectOptions, in: ".")
+        guard let missing = options.drafts.flatMap(\.diagnostics).filter(\.isAboutMissingFile).nonEmpty else { return }
         throw Failure(
-            "run uses the deployed \(key), but this project differs in: \(changes.joined(separator: ", "))".singleLine,
-            notes: [
-                "To set a variable for this run only, add -e NAME=VALUE before \(key).",
-                "To deploy the changes first: \(Remedy("up", "-d", key))", asDeployed,
-            ]
+            missing.map(\.description),
+            status: .badAppFile,
+            notes: ["To run the deployed service without these files, write \(fullName) instead of \(key)."]
         )
-    }
-
-    /// Names the variables and settings that differ, except those that the command line replaces.
-    private func differences(between local: Service, and deployed: Service) -> [String] {
-        let (new, old) = (local.process, deployed.process)
-        var names = Service.Process.variables(
-            differingBetween: new.declaredEnv + options.variables,
-            and: old.declaredEnv + options.variables
-        )
-        // A deploy renames the images that it builds or copies, and a move from Docker adds a digest.
-        if local.build == nil, let running = ImageReference(deployed.image), !running.isPushed,
-            let wanted = ImageReference(local.image), wanted != running, wanted != running.unpinned
-        {
-            names.append("image")
-        }
-        guard entrypoint == nil else { return names }
-        if new.entrypoint != old.entrypoint { names.append("entrypoint") }
-        if CommandOptions.command(words).isEmpty, new.args + new.command != old.args + old.command {
-            names.append("command")
-        }
-        return names
     }
 
     func run() async throws {

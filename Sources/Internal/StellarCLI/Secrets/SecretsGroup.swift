@@ -5,8 +5,8 @@ import StellarCore
 struct SecretsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "secrets",
-        abstract: "Set, generate, list and remove secrets.",
-        subcommands: [SecretsSet.self, SecretsGenerate.self, SecretsList.self, SecretsDelete.self],
+        abstract: "Set, list and remove secrets.",
+        subcommands: [SecretsSet.self, SecretsList.self, SecretsDelete.self],
         aliases: ["secret"]
     )
 }
@@ -28,8 +28,14 @@ struct SecretNameArgument: ParsableArguments {
     @OptionGroup var project: ProjectOption
 
     mutating func validate() throws {
-        if !name.contains("."), let app = try ProjectOption.load(named: project.projectName).project.app {
-            name = "\(app).\(name)"
+        let environment = LeadingOptions.current.environment
+        if !name.contains(".") || environment != nil,
+            let app = try ProjectOption.load(named: project.projectName).project.app
+        {
+            if !name.contains(".") { name = "\(app).\(name)" }
+            guard name.hasPrefix("\(app).") else {
+                throw ValidationError("--environment selects the app \(app), so write only the secret's own name")
+            }
         }
         // Do not repeat the arguments in an error: they may contain a value.
         let parts = name.split(separator: ".", maxSplits: 1).map(String.init)

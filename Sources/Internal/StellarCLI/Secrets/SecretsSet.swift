@@ -8,7 +8,7 @@ struct SecretsSet: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "set",
         abstract: "Set a secret, and update the services that use it.",
-        usage: "sctl [global options] secrets set <name> [--file <path>] [--progress <mode>]",
+        usage: "sctl [global options] secrets set <name> [--file <path> | --generate [--force]]",
         discussion: """
             Waits for the rolling update, as a deploy does. If the update is rolled back, the secret keeps its old \
             value. You can set a secret before the app exists.
@@ -17,6 +17,7 @@ struct SecretsSet: AppVerb {
               sctl secrets set shop.api_token              # Type it at a prompt
               pass show api | sctl secrets set shop.token  # Read it from stdin
               sctl secrets set shop.key --file key.pem     # Read it from a file
+              sctl secrets set shop.session_key --generate
             """
     )
 
@@ -31,7 +32,25 @@ struct SecretsSet: AppVerb {
     )
     var file = "-"
 
+    @Flag(help: "Use 32 random lowercase letters and digits, which are not printed.")
+    var generate = false
+
+    @Flag(help: "With --generate, replace the value if the secret already has one.")
+    var force = false
+
+    func validate() throws {
+        guard generate ? file == "-" : !force else {
+            throw ValidationError("use either --file, or --generate with or without --force")
+        }
+    }
+
     func run(with client: ClusterClient) async throws {
+        if generate {
+            try await follow(progress.progress) {
+                try await client.generateSecret(secret.name, replacing: force, progress: $0)
+            }
+            return report(secret.name, "generated")
+        }
         let value: [UInt8]
         do {
             value = try readValue()

@@ -41,12 +41,7 @@ struct VolumeNameArgument: ParsableArguments {
     @OptionGroup var project: ProjectOption
 }
 
-/// The `--allow-empty-volumes` flag of the commands that deploy an app.
-struct EmptyVolumesOption: ParsableArguments {
-    @Flag(help: "Continue even if a replica would get an empty or different volume or subpath. No data is deleted.")
-    var allowEmptyVolumes = false
-}
-
+/// The `--allow empty-volumes` flag of the commands that deploy an app.
 extension VolumeOutcome {
     var volumeList: String { volumes.joined(separator: ", ") }
     var nodeList: String { nodes.joined(separator: ", ") }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCompose
 import SwiftProtobuf
 
 /// The `--yes` flag of the commands that replace a primary.
@@ -91,6 +92,8 @@ struct VolumesUndelete: Verb {
             becomes the primary, on the node that stores it. You need --yes if the volume still exists, or if the \
             data was not its last primary.
 
+            After 'sctl rm --volumes', the app's name restores all of its volumes and secrets.
+
             EXAMPLES:
               sctl volumes list --trash
               sctl volumes undelete shop.data
@@ -110,14 +113,22 @@ struct VolumesUndelete: Verb {
     var item: String?
 
     func run() async throws {
-        let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
+        let resolver = try resolver(argument.project)
+        let volume =
+            argument.volume == resolver.project.app
+            ? argument.volume : try await resolver.volume(argument.volume, for: .change)
         let request = VolumeUndeleteRequest.with {
             $0.name = volume
             $0.item = item ?? ""
             $0.confirmed = loss.yes
         }
         let outcome = try await withClient(limit: nil) { try await $0.volumes.undelete(request) }
-        report(outcome, action: "undeleted", text: "undeleted \(outcome.volumeList) on \(outcome.nodeList)")
+        report(
+            outcome,
+            action: "undeleted",
+            text: "undeleted \(outcome.volumes.isEmpty ? "no volumes" : outcome.volumeList)"
+                + (outcome.volumes.count == 1 ? " on \(outcome.nodeList)" : "")
+        )
     }
 }
 

@@ -103,8 +103,6 @@ struct AccessService: Sendable {
                     )
                 }
                 let steps = try await parts.rotation.run(isForced: request.force)
-                // Gossip carries writes of the store, too.
-                try await parts.gossipKeys.change()
                 // Last, because the proxy's CA is stored under the gossip key.
                 try await SharedCertificates.replaceAuthority(in: cluster.store)
                 return AccessChangeAuthorityResponse.with { $0.steps = steps }

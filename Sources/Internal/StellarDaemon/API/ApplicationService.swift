@@ -31,10 +31,17 @@ struct ApplicationService: Sendable {
                 response.applications = permissions.shown(all, to: caller)
                 return response
             },
-            .unary(StellarMethods.Application.get) { (request: ApplicationGetRequest, caller) in
+            .unary(StellarMethods.Application.get, checkedBy: permissions) {
+                (request: ApplicationGetRequest, caller, requester) in
                 var response = ApplicationGetResponse()
                 let app = try await view.application(request.name)
                 response.application = permissions.shown(app, to: caller)
+                // The hashes could confirm a guess of a secret that this client cannot read.
+                if response.application.definition.hasProvenance,
+                    (try? requester.checkAccess(toExisting: apps.context.cache.current.apps[request.name])) == nil
+                {
+                    response.application.definition.provenance.inputs = [:]
+                }
                 return response
             },
         ]

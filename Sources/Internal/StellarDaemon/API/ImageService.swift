@@ -187,7 +187,10 @@ struct ImageService: Sendable {
             throw StellarError(.failedPrecondition, "cannot remove \(image) from \([refusal].firstFailure() ?? "")")
         }
         guard !tags.isEmpty || found.contains(where: { $0.value?.isEmpty == false }) else {
-            throw StellarError(.notFound, "image \(image) not found; use a name from \(Remedy("images", "list"))")
+            throw StellarError(
+                .notFound,
+                "image \(image) not found; use a name from \(Remedy("images", "list")), with --app if it was pushed for one"
+            )
         }
         try await store.writeAndReplicate(tags.keys.map { Tables.pushedImages.delete($0.description) })
         request.dryRun = false
@@ -231,8 +234,8 @@ struct ImageService: Sendable {
             throw StellarError(
                 .alreadyExists,
                 "the cluster is already logged in to \(scope.name) as \(quoted(existing.user)). "
-                    + "To add an account, give the path of its images: \(Remedy("registry", "login", "\(scope.name)/PATH")). "
-                    + "To replace the account, first run: \(Remedy("registry", "logout", scope.name))"
+                    + "To add an account, give the path of its images: \(Remedy("images", "login", "\(scope.name)/PATH")). "
+                    + "To replace the account, first run: \(Remedy("images", "logout", scope.name))"
             )
         }
         guard Set(store.keys(in: Tables.registryLogins) + [scope.name]).count <= Self.maximumLogins else {
@@ -251,7 +254,10 @@ struct ImageService: Sendable {
     private func logout(_ registry: String) async throws {
         let name = try LoginScope(registry).name
         guard store.contains(name, in: Tables.registryLogins) else {
-            throw StellarError(.notFound, "the cluster is not logged in to \(name); see \(Remedy("registry", "list"))")
+            throw StellarError(
+                .notFound,
+                "the cluster is not logged in to \(name); see \(Remedy("images", "list", "--logins"))"
+            )
         }
         try await store.writeAndReplicate([Tables.registryLogins.delete(name)])
     }

@@ -30,7 +30,7 @@ struct SecretService: Sendable {
                 .unary(StellarMethods.Secrets.delete, checkedBy: applications.permissions) {
                     (request: SecretsDeleteRequest, _, requester) in
                     let (app, name) = try Self.parse(request.name)
-                    try await apps.secrets.delete(name, of: app, by: requester)
+                    try await apps.secrets.delete(name, of: app, toTrash: request.toTrash, by: requester)
                 },
             ]
         )

@@ -191,7 +191,7 @@ extension VolumeOutcome {
     init(_ outcome: VolumeCommands.Outcome) {
         self.init()
         volumes = outcome.volumes.map(\.description)
-        nodes = [outcome.node]
+        nodes = outcome.node.isEmpty ? [] : [outcome.node]
         notes = outcome.notes
     }
 }

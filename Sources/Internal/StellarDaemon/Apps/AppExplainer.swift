@@ -416,7 +416,7 @@ struct AppExplainer {
     private func because(_ status: ReplicaStatus) -> String { status.reason.isEmpty ? "" : ": \(status.reason)" }
 
     private func image(_ id: ContainerID, _ desired: DesiredApp) -> String {
-        desired.placed.service(of: id)?.image ?? ""
+        ImageReference.shown(desired.placed.service(of: id)?.image ?? "")
     }
 
     private func waiting(

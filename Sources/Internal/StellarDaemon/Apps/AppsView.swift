@@ -38,7 +38,9 @@ package struct AppsView: Sendable {
         // Volumes declared by an image are not part of the app file.
         for index in app.services.indices { app.services[index].volumes.removeAll(where: \.isOfImage) }
         message.definition = ApplicationCreateRequest(app)
-        message.version = UInt32(clamping: AppHistory(of: name, in: reconciler.store).current(in: desired)?.number ?? 0)
+        let revision = AppHistory(of: name, in: reconciler.store).current(in: desired)
+        message.version = UInt32(clamping: revision?.number ?? 0)
+        if let provenance = revision?.provenance { message.definition.provenance = ApplicationProvenance(provenance) }
         return message
     }
 
@@ -65,7 +67,11 @@ package struct AppsView: Sendable {
                 version.id = ids.id(for: revision.release.hash)
                 version.node = revision.node
                 version.command = revision.command
-                version.commit = revision.commit?.description ?? ""
+                version.commit = revision.provenance?.commit?.description ?? ""
+                if withDetails, let commit = revision.provenance?.commit {
+                    version.subject = commit.subject
+                    version.author = commit.author
+                }
                 version.createdAt.seconds = revision.time
                 version.changes = withDetails ? revision.detailedChanges ?? revision.changes : revision.changes
                 version.current = revision == current

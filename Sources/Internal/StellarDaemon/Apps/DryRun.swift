@@ -19,7 +19,7 @@ extension Orchestrator {
             ? spec.app : context.store.preferringPushedImages(in: spec.app, deploying: request.onlyServices)
         try requester.checkAccess(to: app)
         for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
-            try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
+            try await note("\(app.name).\(named.name) uses the pushed image \(ImageReference.shown(pushed.image))")
         }
         spec.app = await commands.confining(app, for: requester)
         if spec.app != app {
@@ -39,7 +39,13 @@ extension Orchestrator {
         change.allowsEmptyVolumes = request.allowEmptyVolumes
         change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
         change.backsUp = request.hasBackup ? request.backup : nil
-        change.commit = try request.gitCommit()
+        guard let provenance = Provenance(request.provenance) else {
+            throw AppError(
+                .invalidArgument,
+                "invalid provenance: the commit is not a Git hash, or a field is too large"
+            )
+        }
+        change.provenance = provenance
         change.watchesStartup = request.watchStartup
         return change
     }
@@ -212,17 +218,6 @@ extension ApplicationPortChange {
         self.init()
         name = change.service
         message = change.message
-    }
-}
-
-extension ApplicationCreateRequest {
-    /// Returns nil if the request names no commit.
-    func gitCommit() throws -> GitCommit? {
-        guard !commit.isEmpty else { return nil }
-        guard let parsed = GitCommit(commit) else {
-            throw AppError(.invalidArgument, "invalid commit: use a Git hash, optionally followed by -dirty")
-        }
-        return parsed
     }
 }
 

@@ -122,8 +122,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
-    /// Lets the last step's response reach the node that leads the rotation, which changes the gossip key a second
-    /// later.
+    /// Lets the last step's response reach the node that leads the rotation.
     private static let stepRest = Duration.seconds(1)
     /// Lets the response to the rotation command reach its client on the old connection.
     private static let rotationRest = Duration.seconds(10)
@@ -141,7 +140,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
                 // From here on, handshakes with the old CA fail.
                 _ = try? server.reloadCertificates()
                 guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
-                // Otherwise an impostor node could fetch the new gossip key. A client without an identity may be
+                // Otherwise an impostor node would be served again. A client without an identity may be
                 // mid-handshake.
                 server.closeConnections {
                     $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil)

@@ -37,6 +37,8 @@ package final class ImagePush: ContentSource {
     /// Stores the image on this node and on a second one, and points its tag to it.
     package func run(_ start: ImagesPushStart, by requester: Requester) async throws {
         let tag = try exchange.checkedTag(of: start, by: requester)
+        var start = start
+        let original = start.copyOf.isEmpty ? nil : try await original(for: &start, by: requester)
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
         var image = tag.pinned(to: start.digest)
@@ -56,7 +58,7 @@ package final class ImagePush: ContentSource {
             result.image.size = try await exchange.runtime.receive(
                 tag,
                 target: target,
-                from: self,
+                from: original ?? self,
                 isTrusted: isAdmin,
                 options: options
             ).size
@@ -68,7 +70,7 @@ package final class ImagePush: ContentSource {
             let record = PushedImage(
                 digest: result.image.digest,
                 time: cluster.clock.unixSeconds,
-                isRestricted: !isAdmin
+                isRestricted: !isAdmin || original?.isRestricted == true
             )
             try await cluster.store.writeAndReplicate([Tables.pushedImages.put(record, at: tag.description)])
         }
@@ -81,6 +83,29 @@ package final class ImagePush: ContentSource {
                 "only \(cluster.own.id) has the image until another node can copy it: \(StellarError(of: error).message)"
         }
         try await responses.send(.with { $0.result = result })
+    }
+
+    /// Brings the image that a request copies to this node, and describes its manifest in the request.
+    private func original(for start: inout ImagesPushStart, by requester: Requester) async throws -> StoredImage {
+        guard let image = ImageReference(start.copyOf), let owner = image.owner, image.digest != nil else {
+            throw StellarError(.invalidArgument, "\(quoted(start.copyOf)) is not an app's pushed image with a digest")
+        }
+        try requester.checkAccess(to: App(name: owner))
+        try requester.checkAccess(toExisting: exchange.cache.current.apps[owner])
+        if try await exchange.runtime.blobs(ofImage: image.description) == nil { try await keeper.keep(image) }
+        guard let manifest = try await exchange.runtime.blobs(ofImage: image.description)?.first else {
+            throw StellarError(.notFound, "no node has the image that \(owner) runs; deploy \(owner) again")
+        }
+        start.mediaType = manifest.mediaType
+        start.digest = manifest.digest.description
+        start.size = manifest.size
+        start.supportsRsync = false
+        let record = cluster.store.get(image.unpinned.description, from: Tables.pushedImages)
+        return StoredImage(
+            exchange: exchange,
+            domain: image.domain,
+            isRestricted: record?.digest != image.digest || record?.isRestricted != false
+        )
     }
 
     /// Whether the tag's current image is equivalent to the pushed one, and complete on this node. Builders and versions of sctl
@@ -184,5 +209,27 @@ package final class ImagePush: ContentSource {
             throw ImageError(.interrupted, "the upload was interrupted; push the image again to resume")
         }
         return result
+    }
+}
+
+/// Another app's image on this node, as the source of a copy.
+private struct StoredImage: ContentSource {
+    let exchange: ImageExchange
+    let domain: String
+    /// See `PushedImage.isRestricted`. An admin's copy must not make the image more trusted.
+    let isRestricted: Bool
+
+    func read(
+        _ descriptor: Descriptor,
+        from offset: Int64,
+        idle: () -> Void,
+        _ sink: (Data) async throws -> Void
+    ) async throws {
+        idle()
+        var blob = PeerBlob()
+        blob.digest = descriptor.digest.description
+        blob.domain = domain
+        blob.offset = offset
+        try await exchange.send(blob) { if !$0.data.isEmpty { try await sink($0.data) } }
     }
 }

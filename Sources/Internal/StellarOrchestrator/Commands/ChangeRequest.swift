@@ -20,7 +20,7 @@ package struct ChangeRequest: Sendable {
     /// Whether a deploy backs up the app first; nil does so if a new image may migrate its data.
     package var backsUp: Bool?
     /// The source of a deploy, for the history.
-    package var commit: GitCommit?
+    package var provenance: Provenance?
     /// Whether new replicas must keep running for a while even without a rollout.
     package var watchesStartup = false
 

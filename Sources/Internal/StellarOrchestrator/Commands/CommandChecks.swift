@@ -159,7 +159,7 @@ struct CommandChecks {
 
     /// Throws if `next` would give a replica volumes on different nodes, or would start it on an empty volume by mistake.
     ///
-    /// - Parameter allowsEmpty: skips the check for empty volumes (`--allow-empty-volumes`).
+    /// - Parameter allowsEmpty: skips the check for empty volumes (`--allow empty-volumes`).
     func checkVolumes(of next: DesiredApp, replacing previous: DesiredApp?, allowsEmpty: Bool) throws {
         let catalog = context.cache.volumeCatalog(of: next.app.name)
         try next.checkVolumesAreTogether(catalog, previous: previous)
@@ -170,7 +170,7 @@ struct CommandChecks {
             throw AppError(
                 .failedPrecondition,
                 "a restore of \(point.app) did not finish, so its volumes may be empty. Run it again, or undo it: "
-                    + "\(Remedy("backups", "restore", point.app, "--undo")). To use the volumes as they are, add --allow-empty-volumes"
+                    + "\(Remedy("backups", "restore", point.app, "--undo")). To use the volumes as they are, add --allow empty-volumes"
             )
         }
         try next.checkKeepsData(

@@ -357,7 +357,7 @@ package struct CommandRunner: Sendable {
                 desired,
                 for: command,
                 by: request.requester,
-                from: request.commit,
+                from: request.provenance,
                 after: basis
             ) {
                 return (previous, desired, records)
@@ -407,11 +407,20 @@ package struct CommandRunner: Sendable {
         }
         guard let plan = latest else { throw AppError.notFound(name) }
         for (service, reason) in plan.downtime.sorted(by: { $0.key < $1.key })
-        where spec?.service(named: service) != nil {
+        where spec.map({ Self.isDowntimeNews(for: service, in: $0, after: previous) }) == true {
             progress(SlotProgress(.note("Downtime for \(name).\(service): \(reason)."), app: name))
         }
         await context.announcePorts(from: previous, to: plan.after, progress)
         return (plan, scheduled)
+    }
+
+    /// The proxy holds a website's requests, and nothing waits for a worker, so their downtime gets a note only when it first applies.
+    private static func isDowntimeNews(for name: String, in spec: App, after previous: DesiredApp?) -> Bool {
+        guard let service = spec.service(named: name) else { return false }
+        let isWorker =
+            service.ports.isEmpty && !spec.services.contains { spec.dependencies(of: $0.name).contains(name) }
+        guard isWorker || service.endpoints.contains(where: { $0.protocol == .http }), let previous else { return true }
+        return previous.release.parent == nil || previous.app.service(named: name)?.canOverlap != service.canOverlap
     }
 
     /// - Returns: the replicas whose nodes could not be reached.

@@ -65,7 +65,7 @@ package struct ReplicaRestarter: Sendable {
                 let nodes = Set(selected.compactMap { desired.assignment[$0] }).sorted().joined(separator: ", ")
                 throw AppError(
                     .unavailable,
-                    "\(name) was not restarted: cannot reach \(nodes) (see: \(Remedy("cluster", "nodes")))"
+                    "\(name) was not restarted: cannot reach \(nodes) (see: \(Remedy("node", "list")))"
                 )
             }
         }

@@ -39,11 +39,30 @@ package struct SecretCommands: Sendable {
     }
 
     /// Deletes a secret that no service uses.
-    package func delete(_ name: String, of app: String, by requester: Requester) async throws {
+    package func delete(_ name: String, of app: String, toTrash: Bool = false, by requester: Requester) async throws {
         try await change(app, by: requester) { secrets in
             var random = context.random
+            guard !toTrash else {
+                return try secrets.moveToTrash(name, now: context.clock.unixSeconds, random: &random)
+            }
             try secrets.delete(name, random: &random)
         }
+    }
+
+    /// Brings back an app's secrets from the trash, and returns notes for the user.
+    func undelete(of app: String, near removal: Int64?, by requester: Requester) async throws -> [String] {
+        guard !context.store.entries(in: Tables.secretTrash, under: app).isEmpty else { return [] }
+        let (restored, inUse) = try await change(app, by: requester) { secrets in
+            var random = context.random
+            return try secrets.restoreFromTrash(near: removal, now: context.clock.unixSeconds, random: &random)
+        }
+        let steps = "\(Remedy("rm", app)), and then repeat this command"
+        return (restored.isEmpty ? [] : ["undeleted the secrets \(restored.joined(separator: ", "))"])
+            + (inUse.isEmpty
+                ? []
+                : [
+                    "\(app) now uses other values of \(inUse.joined(separator: ", ")). To get the old ones back: \(steps)"
+                ])
     }
 
     /// Pins the secrets of a command's spec, and stores their new values. The caller holds the app's lock.

@@ -78,6 +78,6 @@ package struct URLReport: Sendable, Hashable {
     private var certificateWarning: String? {
         guard isCertificatePending else { return nil }
         return "the certificate for \(host) is still pending. It is issued once the name points to this cluster and "
-            + "port 80 is reachable from the internet. See: \(Remedy("proxy", "certs"))"
+            + "port 80 is reachable from the internet. See: \(Remedy("proxy", "list", "--certs"))"
     }
 }

@@ -9,7 +9,7 @@ extension DesiredApp {
     /// - Parameter unchanged: the names of the volumes that have only the project's files.
     func checkKeepsData(of previous: DesiredApp?, catalog all: VolumeCatalog, unchanged: Set<String> = []) throws {
         let catalog = VolumeCatalog(all.claims.filter { !unchanged.contains($0.volume.name) })
-        let confirm = "To start with empty data instead, deploy with --allow-empty-volumes"
+        let confirm = "To start with empty data instead, deploy with --allow empty-volumes"
         let unused = catalog.volumes.filter {
             catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
         }
@@ -45,7 +45,7 @@ extension DesiredApp {
                 .failedPrecondition,
                 "the subpath of volume \(volume) would change from \"\(old)\" to \"\(new)\", so the service would no longer see its "
                     + "files. If you have moved the files (for example with \(Remedy("run"))), or want to start without them, deploy with "
-                    + "--allow-empty-volumes"
+                    + "--allow empty-volumes"
             )
         }
         for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
@@ -66,7 +66,7 @@ extension DesiredApp {
             .failedPrecondition,
             "\(new.source) is a \(here) here, but a \(there) in volume \(old), so the app would start without that data. "
                 + "Replace it with the \(there) from \(Remedy("volumes", "export", old)), and deploy again. "
-                + "To start with empty data instead, deploy with --allow-empty-volumes"
+                + "To start with empty data instead, deploy with --allow empty-volumes"
         )
     }
 
@@ -82,7 +82,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "\(new.source) would become a new volume, without what containers have written to \(old.source). "
-                    + "\(old.downloadAdvice(in: app.name)). Then deploy with --allow-empty-volumes"
+                    + "\(old.downloadAdvice(in: app.name)). Then deploy with --allow empty-volumes"
             )
         }
     }
@@ -116,7 +116,7 @@ extension DesiredApp {
             throw AppError(
                 .failedPrecondition,
                 "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but \(change). "
-                    + "If you intend this, add --allow-empty-volumes"
+                    + "If you intend this, add --allow empty-volumes"
                     + (old.source.isEmpty ? "" : ". \(old.downloadAdvice(in: app.name))")
             )
         }
@@ -160,8 +160,6 @@ extension App {
 
 extension Volume {
     fileprivate func downloadAdvice(in app: String) -> String {
-        let target = isFile ? "-O > \(source)" : "-C \(source)"
-        return
-            "To copy those files into the project first: \(Remedy("volumes", "export", "\(app).\(name)")) | tar -x \(target)"
+        "To get a copy of those files first: \(Remedy("volumes", "export", "\(app).\(name)")) > \(app).\(name).tar"
     }
 }

@@ -289,7 +289,43 @@ package struct VolumeCommands: Sendable {
     /// Makes data in the trash the primary of its volume.
     ///
     /// - Parameter item: the id of an item in the trash; nil takes the item with the newest data.
+    ///
+    /// The secrets that were removed with the app come back too. An app's name stands for all of its deleted volumes.
     package func undelete(_ name: String, item: String?, isConfirmed: Bool) async throws -> Outcome {
+        let app = String(name.prefix { $0 != "." })
+        var outcome = Outcome(volumes: [], node: "")
+        var names = [name]
+        var removal: Int64?
+        if name == app, item == nil {
+            let catalog = context.cache.volumeCatalog(of: app)
+            let trashed = Set(context.store.trashedVolumes().map(\.item.status.volume).filter { $0.app == app })
+            let hasSecrets = !context.store.entries(in: Tables.secretTrash, under: app).isEmpty
+            names = trashed.filter { !catalog.exists($0) }.sorted().map { "\($0)" }
+            outcome.notes = trashed.filter(catalog.exists).sorted().map {
+                "volume \($0) exists again. To replace it and the app's secrets with those in the trash: \(Remedy("rm", app)), and then \(Remedy("volumes", "undelete", $0))"
+            }
+            if names.isEmpty, !hasSecrets { names = [name] }
+        }
+        for name in names {
+            let (result, time) = try await undeleteVolume(name, item: item, isConfirmed: isConfirmed)
+            removal = max(time, removal ?? time)
+            outcome = Outcome(
+                volumes: outcome.volumes + result.volumes,
+                node: result.node,
+                notes: outcome.notes + result.notes
+            )
+        }
+        // The secrets must not change under data that stays.
+        guard !names.isEmpty || outcome.notes.isEmpty else {
+            throw AppError(.alreadyExists, outcome.notes.joined(separator: "; "))
+        }
+        outcome.notes += try await SecretCommands(context: context).undelete(of: app, near: removal, by: requester)
+        return outcome
+    }
+
+    /// - Returns: Also when the data went to the trash, in seconds since 1970.
+    private func undeleteVolume(_ name: String, item: String?, isConfirmed: Bool) async throws -> (Outcome, time: Int64)
+    {
         let items = context.store.trashedVolumes().filter {
             "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
         }
@@ -321,13 +357,14 @@ package struct VolumeCommands: Sendable {
             isComplete
             ? []
             : ["volume \(volume) will revert to its data from \(time) on \(node), and all later writes will be lost"]
-        return try await replacePrimary(
+        let outcome = try await replacePrimary(
             of: [report],
             by: .undelete(item: found.id),
             on: node,
             losses: losses,
             isConfirmed: isConfirmed
         )
+        return (outcome, found.time)
     }
 
     private func replacePrimary(

@@ -155,7 +155,7 @@ package struct AccessRecords: Sendable {
         return !allCredentials().contains { $0.role == AccessRole.node.rawValue && $0.fingerprint == fingerprint }
     }
 
-    /// Whether `sctl cluster access list` shows a certificate. A node is listed by its key, because it renews its certificate.
+    /// Whether `sctl access list` shows a certificate. A node is listed by its key, because it renews its certificate.
     private func isListed(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         let fingerprint = owner.role == .node ? certificate.keyFingerprint : certificate.fingerprint
         let key = Self.key(

@@ -212,7 +212,7 @@ package final class Admissions: Sendable {
         if mode == .token {
             throw StellarError(
                 .permissionDenied,
-                "this cluster requires a join token; create one with: \(Remedy("cluster", "token", "create"))"
+                "this cluster requires a join token; create one with: \(Remedy("cluster", "token"))"
             )
         }
         if try await windowAdmits(hello, from: caller) { return "admission window" }

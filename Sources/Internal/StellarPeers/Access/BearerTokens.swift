@@ -93,7 +93,7 @@ package struct BearerTokens: Sendable {
         return try await add(token, deleting: [])
     }
 
-    /// The API tokens, for `sctl cluster access list`.
+    /// The API tokens, for `sctl access list`.
     package var credentials: [AccessCredential] { Self.credentials(in: store) }
 
     package static func credentials(in store: any StoreBackend) -> [AccessCredential] {

@@ -39,14 +39,14 @@ package struct ClusterAuthorizer: RPCAuthorizer {
             let advice =
                 caller.identity?.role == .node
                 ? "The node that you are calling from was removed or replaced. If it has only just joined, try again"
-                : "Run \(Remedy("login")) with a new login file from: \(Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE"))"
+                : "Run \(Remedy("login")) with a new login file from: \(Remedy("access", "grant", "NAME", "--role", "ROLE"))"
             throw RPCError(.unauthenticated, "you are not logged in to this cluster. \(advice)")
         }
         guard role.includes(needed) else {
             let advice =
                 needed == .node
                 ? "Only nodes have that role."
-                : "An admin can create such a login with: \(Remedy("cluster", "access", "grant", "NAME", "--role", needed.rawValue))"
+                : "An admin can create such a login with: \(Remedy("access", "grant", "NAME", "--role", needed.rawValue))"
             let service = method.service.split(separator: ".").last ?? ""
             throw RPCError(
                 .permissionDenied,

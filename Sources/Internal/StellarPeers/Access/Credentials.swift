@@ -99,7 +99,7 @@ package struct Credentials: Sendable {
         for token in tokens { try await records.setToken(token.id, nil) }
         let hadBearerTokens = try await bearerTokens.revoke { AccessIdentity(uri: $0.identity)?.name == name }
         guard !found.isEmpty || hadBearerTokens else {
-            throw StellarError(.notFound, "no login named \(name); see: \(Remedy("cluster", "access", "list"))")
+            throw StellarError(.notFound, "no login named \(name); see: \(Remedy("access", "list"))")
         }
         for credential in found { try await records.revoke(credential) }
     }

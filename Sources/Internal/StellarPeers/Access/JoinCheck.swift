@@ -21,7 +21,7 @@ package enum JoinCheck {
                     + "or start it with --overlay wireguard"
                 : "the cluster does not use WireGuard; start this node without --overlay wireguard "
                     + "(\"Overlay\" in its configuration file), "
-                    + "or switch the cluster first with: \(Remedy("network", "encrypt"))"
+                    + "or switch the cluster first with: \(Remedy("cluster", "encrypt"))"
         }
         if !usesWireGuard, IPv4Address(source) != nil, !hello.addresses.isEmpty, !hello.addresses.contains(source) {
             return """

@@ -24,8 +24,11 @@ struct RecoverySteps {
             items.isEmpty ? nil : text(Set(items).sorted().joined(separator: ", "))
         }
         let remove = Remedy("node", "remove", "--gone", "--force", "--rotate", "NODE")
-        let grant = Remedy("cluster", "access", "grant", "NAME", "--role", "ROLE")
-        let secrets = Dictionary(grouping: store.keys(in: Tables.secrets), by: \.parent)
+        let grant = Remedy("access", "grant", "NAME", "--role", "ROLE")
+        let secrets = Dictionary(
+            grouping: store.keys(in: Tables.secrets) + store.keys(in: Tables.secretTrash),
+            by: \.parent
+        )
         return [
             step(nodes.current) {
                 "Check the nodes that have the new keys: \($0). The old keys gave root access to each. If you do not know "

@@ -9,7 +9,7 @@ package struct Move: Sendable, Hashable, Codable {
         case lost
         /// The old node is being drained.
         case drained
-        /// `sctl apps rebalance` chose a less loaded node.
+        /// `sctl node rebalance` chose a less loaded node.
         case rebalanced
     }
 

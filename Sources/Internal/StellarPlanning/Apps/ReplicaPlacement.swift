@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// A placement record, which overrides the node of one replica. The rescheduler and `sctl apps rebalance` write these.
+/// A placement record, which overrides the node of one replica. The rescheduler and `sctl node rebalance` write these.
 package struct ReplicaPlacement: StoredValue {
     /// The replica's node. nil removes the replica, which happens only for global services.
     package var node: String?

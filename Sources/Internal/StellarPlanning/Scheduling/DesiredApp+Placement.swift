@@ -58,7 +58,7 @@ extension DesiredApp {
         let note = "\(app.name) depends on more than one node: \(places.joined(separator: ", "))"
         if group != node.group { return ["\(note). \(node.id) is outside the app's group, \(group)"] }
         let canFollow = behind.contains { $0.reasonToStay == nil && $0.staysInGroup }
-        return [canFollow ? "\(note). To bring it together: \(Remedy("apps", "rebalance", app.name))" : note]
+        return [canFollow ? "\(note). To bring it together: \(Remedy("node", "rebalance", app.name))" : note]
     }
 
     /// Says why a service runs where it does, for `sctl why`; nil if it has no replicas.
@@ -76,7 +76,7 @@ extension DesiredApp {
         if !others.isEmpty { return "\(start), together with \(others.joined(separator: ", "))." }
         guard singleServices.count > 1 else { return "\(start). A new app goes to the node with the fewest replicas." }
         return
-            "\(start), apart from the rest of the app. To bring them together if they fit: \(Remedy("apps", "rebalance", app.name))."
+            "\(start), apart from the rest of the app. To bring them together if they fit: \(Remedy("node", "rebalance", app.name))."
     }
 }
 

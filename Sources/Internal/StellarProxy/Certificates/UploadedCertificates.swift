@@ -48,7 +48,10 @@ struct UploadedCertificates: Sendable {
     /// - Parameter text: nil deletes the certificate.
     func set(_ text: String?, for host: String) throws {
         guard text != nil || all()[host] != nil else {
-            throw StellarError(.notFound, "no certificate was added for \(host) (see: \(Remedy("proxy", "certs")))")
+            throw StellarError(
+                .notFound,
+                "no certificate was added for \(host) (see: \(Remedy("proxy", "list", "--certs")))"
+            )
         }
         guard let place = SharedStoragePath("added/\(host)") else {
             throw StellarError(.invalidArgument, "invalid host name \"\(host)\"")

@@ -3,11 +3,11 @@ package import StellarStore
 
 /// One entry in an app's history: a release, and what is known about its deploy.
 ///
-/// Only ``failure``, ``wasLost`` and ``commit`` change after the entry is written.
+/// Only ``failure``, ``wasLost`` and ``provenance`` change after the entry is written.
 package struct Revision: StoredValue {
-    /// The origin of a version's code, which determines the ``commit``.
+    /// The origin of a version's code, which determines the ``provenance``.
     package enum Source {
-        case project(GitCommit?)
+        case project(Provenance?)
         /// A rollback to this entry.
         case version(Release.ID)
         /// A backup. The history may no longer have its entry.
@@ -31,8 +31,7 @@ package struct Revision: StoredValue {
     @OmittedIfEmpty var resized: [String: Int] = [:]
     /// Whether the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
     @OmittedIfEmpty package var wasLost = false
-    /// Not part of the release, so that a new commit alone changes nothing.
-    package var commit: GitCommit?
+    package var provenance: Provenance?
 
     package var number: Int { release.id.number }
     package var node: String { release.id.node }
@@ -162,10 +161,10 @@ package struct AppHistory {
             let isLaterStep = previous.restore.map { next.restore?.id ?? $0.id == $0.id } ?? false
             if isSame || isLaterStep {
                 (next.release.id, next.release.parent) = (previous.release.id, previous.release.parent)
-                return completeCommit(of: next, from: source)
+                return updateProvenance(of: next, from: source)
             }
         }
-        let commit = commit(of: next, from: source, replacing: previous)
+        let provenance = provenance(of: next, from: source, replacing: previous)
         next.release.parent = parent(of: next.release, from: source, replacing: previous)
         next.latestRevision = min(next.latestRevision, .max - 1) + 1
         next.release.id = Release.ID(number: next.latestRevision, node: node)
@@ -183,7 +182,7 @@ package struct AppHistory {
             failure: next.release.stop?.failure.reason ?? "",
             changesCode: previous?.release.hasSameCode(as: next.release) != true,
             resized: resized,
-            commit: commit
+            provenance: provenance
         )
         next.lineage.append(entry.key.child)
         // Keep what a failure and a rollback return to, however many deploys have failed since.
@@ -217,25 +216,27 @@ package struct AppHistory {
         return last.hasSameCode(as: next) ? last.parent : last.id
     }
 
-    private func commit(
+    private func provenance(
         of next: DesiredApp,
         from source: Revision.Source,
         replacing previous: DesiredApp?
-    ) -> GitCommit? {
+    ) -> Provenance? {
         switch source {
-        case .project(let commit): commit
-        case .currentVersion: previous.flatMap(current)?.commit
-        case .version(let id): self[id]?.commit
-        case .backup: revisions.first { $0.release.hasSameCode(as: next.release) }?.commit
+        case .project(let provenance): provenance
+        case .currentVersion: previous.flatMap(current)?.provenance
+        case .version(let id): self[id]?.provenance
+        case .backup: revisions.first { $0.release.hasSameCode(as: next.release) }?.provenance
         }
     }
 
-    /// Gives an unchanged version its commit, if it was first deployed without one or before its changes were committed.
-    private func completeCommit(of desired: DesiredApp, from source: Revision.Source) -> [StoreChange] {
-        guard case .project(let commit?) = source, !commit.isDirty, var entry = current(in: desired),
-            entry.commit?.isDirty != false
-        else { return [] }
-        entry.commit = commit
+    /// Records a deploy that changes nothing. The version keeps its commit, unless it was first deployed without one or before its
+    /// changes were committed.
+    private func updateProvenance(of desired: DesiredApp, from source: Revision.Source) -> [StoreChange] {
+        guard case .project(var new?) = source, var entry = current(in: desired) else { return [] }
+        let old = entry.provenance ?? Provenance()
+        if new.commit?.isDirty != false || old.commit?.isDirty == false { new.commit = old.commit }
+        guard new != old else { return [] }
+        entry.provenance = new
         return [Tables.history.put(entry, at: entry.key)]
     }
 
@@ -271,22 +272,24 @@ package struct AppHistory {
 }
 
 extension DesiredApp {
-    /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, variable PORT`.
+    /// The differences from an earlier state, one line for the services with the same ones: `web: image nginx:1 → nginx:2, variable PORT`.
     package func changeSummary(since earlier: DesiredApp, namingVariables: Bool = true) -> [String] {
         let (app, before) = (release.app, earlier.release.app)
         let names = Set((app.services + before.services).map(\.name)).sorted()
-        return names.compactMap { name in
-            guard let new = app.service(named: name) else { return "\(name): removed" }
-            guard var old = before.service(named: name) else { return "\(name): added" }
+        func changes(of name: String) -> String? {
+            guard let new = app.service(named: name) else { return "removed" }
+            guard var old = before.service(named: name) else { return "added" }
             // A move from Docker puts the digest into the name, and the next deploy keeps it beside the name.
             let isSameImage = images[new.image].map { "\(new.image)@\($0)" } == old.image
             if isSameImage { old.image = new.image }
             var fields = Self.fields(of: new, since: old, namingVariables: namingVariables)
             if !isSameImage, new.image == old.image, images[new.image] != earlier.images[old.image] {
-                fields.insert("image (different build, same tag)", at: 0)
+                fields.insert(ImageReference(new.image)?.isPushed == true ? "new build" : "newer image", at: 0)
             }
-            return fields.isEmpty ? nil : "\(name): \(fields.joined(separator: ", "))"
+            return fields.isEmpty ? nil : fields.joined(separator: ", ")
         }
+        let groups = Dictionary(grouping: names, by: changes).sorted { $0.value[0] < $1.value[0] }
+        return groups.compactMap { text, services in text.map { "\(services.joined(separator: ", ")): \($0)" } }
     }
 
     /// A service's replica count without the effects of `scale` and `stop`; nil if it has none.
@@ -310,7 +313,8 @@ extension DesiredApp {
         let files = Set(Set(new.files).symmetricDifference(old.files).map(\.destination)).sorted()
         return new.changedFields(since: old).map { field in
             switch field {
-            case "image": "image \(short(old.image)) → \(short(new.image))"
+            case "image" where ImageReference.shown(old.image) == ImageReference.shown(new.image): "other image digest"
+            case "image": "image \(ImageReference.shown(old.image)) → \(ImageReference.shown(new.image))"
             case "files" where (1...3).contains(files.count): files.map { "file \($0)" }.joined(separator: ", ")
             case "process": processChanges(of: new, since: old, namingVariables: namingVariables)
             case "secret_versions":
@@ -335,12 +339,6 @@ extension DesiredApp {
         if !namingVariables, !names.isEmpty { parts = ["variables"] }
         if names.isEmpty || names.count < fields.count { parts.insert("process", at: 0) }
         return parts.joined(separator: ", ")
-    }
-
-    /// An image name without Docker Hub's default prefix.
-    private static func short(_ image: String) -> String {
-        ["docker.io/library/", "docker.io/"].first { image.hasPrefix($0) }.map { String(image.dropFirst($0.count)) }
-            ?? image
     }
 }
 

@@ -28,6 +28,8 @@ package struct AppSecrets {
     private static let retention: Int64 = 3600
     /// The most versions that an app's secrets can have together.
     private static let maximumVersions = 500
+    /// The most seconds between the removal of an app's first volume and that of its secrets, including clock skew.
+    private static let removalTime: Int64 = 600
 
     private let app: String
     private let desired: DesiredApp?
@@ -101,6 +103,55 @@ package struct AppSecrets {
         changes += store.entries(in: Tables.secretValues, prefix: "\(app)/\(name)/").map { StoreChange($0.key, nil) }
         changes.append(Tables.secrets.delete(NestedKey(app, name)))
         changes.append(Tables.secretSalts.put(Self.text(random.bytes(16)), at: app))
+    }
+
+    /// Like ``delete(_:random:)``, but keeps the current value as long as the trash keeps a volume.
+    package mutating func moveToTrash(_ name: String, now: Int64, random: inout RandomSource) throws(StellarError) {
+        if let value = value(of: name, version: versions[name]) { try keepInTrash(value.bytes, of: name, now: now) }
+        try delete(name, random: &random)
+    }
+
+    private mutating func keepInTrash(_ bytes: [UInt8], of name: String, now: Int64) throws(StellarError) {
+        let rows = store.rows(in: Tables.secretTrash, under: app)
+        guard rows.count < Self.maximumVersions else {
+            throw StellarError(.resourceExhausted, "the trash is full of secrets of \(app); try again in a day")
+        }
+        // An earlier removal's data may still need its own value.
+        let time = rows.filter { $0.key.child.hasPrefix("\(name)/") }.map { $0.value.createdAt + 1 }.reduce(now, max)
+        changes.append(
+            Tables.secretTrash.put(SecretValue(bytes: bytes, createdAt: time), at: NestedKey(app, "\(name)/\(time)"))
+        )
+    }
+
+    /// Brings back the secrets in the trash, except those that a service is using with another value. A value that this
+    /// replaces goes to the trash.
+    ///
+    /// - Parameter removal: When the data that needs them was deleted, in seconds since 1970; nil for the latest secrets.
+    package mutating func restoreFromTrash(
+        near removal: Int64?,
+        now: Int64,
+        random: inout RandomSource
+    ) throws(StellarError) -> (restored: [String], inUse: [String]) {
+        func distance(of value: SecretValue) -> Int64 { abs(value.createdAt - (removal ?? .max / 2)) }
+        let rows = store.rows(in: Tables.secretTrash, under: app).filter {
+            removal == nil || distance(of: $0.value) <= Self.removalTime
+        }
+        let byName = Dictionary(rows.map { (String($0.key.child.prefix { $0 != "/" }), $0.value) }) {
+            distance(of: $1) < distance(of: $0) ? $1 : $0
+        }
+        var result: (restored: [String], inUse: [String]) = ([], [])
+        for (name, old) in byName.sorted(by: { $0.key < $1.key }) {
+            let current = value(of: name, version: versions[name])?.bytes
+            guard current != old.bytes else { continue }
+            guard users(of: name).isEmpty else {
+                result.inUse.append(name)
+                continue
+            }
+            if let current { try keepInTrash(current, of: name, now: now) }
+            try set(name, to: old.bytes, now: now, random: &random)
+            result.restored.append(name)
+        }
+        return result
     }
 
     /// A URL-safe text with one character for each byte, which keeps five of its bits.

@@ -15,7 +15,8 @@ package enum Tables {
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
         overrides.layout, removals.layout, pendingCommands(of: Never.self).layout,
-        secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
+        secrets.layout, secretValues.layout, secretSalts.layout, secretTrash.layout, pushedImages.layout,
+        registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
@@ -96,6 +97,13 @@ package enum Tables {
     )
     /// A random text for each app that changes when a secret is deleted, so that the secret is not generated again.
     package static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
+
+    /// The secrets that were removed together with their app's volumes, by app, name and time of the removal.
+    package static let secretTrash = Table<NestedKey<String>, SecretValue>(
+        bucket: StoreBucket.secrets,
+        prefix: "trash/",
+        codec: SecretValue.codec
+    )
 
     private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
         Table(

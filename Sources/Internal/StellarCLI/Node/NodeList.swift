@@ -4,11 +4,28 @@ import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
+/// The original's name for ``NodeList``.
 struct ClusterNodes: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "nodes",
-        abstract: "List nodes, and hosts that are waiting to join.",
+        abstract: NodeList.configuration.abstract,
         usage: "sctl [global options] cluster nodes",
+        discussion: NodeList.configuration.discussion,
+        shouldDisplay: false
+    )
+
+    @OptionGroup var command: NodeList
+
+    var globals: GlobalOptions { command.globals }
+
+    func run() async throws { try await command.run() }
+}
+
+struct NodeList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List nodes, and hosts that are waiting to join.",
+        usage: "sctl [global options] node list [--network [--verbose]]",
         discussion: """
             STATUS is one of:
 
@@ -24,12 +41,25 @@ struct ClusterNodes: Verb {
 
             'name also at ADDRESS' means that two live nodes have the same name. Rename one with 'stellar server \
             --node-name'.
+
+            With --network, ROUTE is the route from the contacted node, and STATE is one of:
+
+              held         The node owns the subnet
+              confirming   Not all nodes have seen the claim; containers cannot start yet
+              disputed     Another node claimed the subnet first, so this node will move
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
+    @Flag(help: "List each node's subnet and the route to it instead.")
+    var network = false
+
+    @Flag(help: "With --network, show the details of the overlay, subnets and routes.")
+    var verbose = false
+
     func run() async throws {
+        if network { return try await listNetwork(isVerbose: verbose) }
         // The table shows neither peers nor problems, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID

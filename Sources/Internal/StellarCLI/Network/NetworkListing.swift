@@ -1,36 +1,20 @@
-import ArgumentParser
 import StellarAPI
 import StellarPlatform
 
-struct NetworkList: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "list",
-        abstract: "List each node's subnet and the route to it.",
-        usage: "sctl [global options] network list [--verbose]",
-        discussion: """
-            ROUTE is the route from the contacted node. STATE is one of:
-
-              held         The node owns the subnet
-              confirming   Not all nodes have seen the claim; containers cannot start yet
-              disputed     Another node claimed the subnet first, so this node will move
-            """
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    @Flag(help: "Show the details of the overlay, subnets and routes.")
-    var verbose = false
-
-    func run() async throws {
+extension Verb {
+    func listNetwork(isVerbose: Bool) async throws {
         let overview = try await withClient { try await $0.network.overview() }
-        if verbose { return render(overview) { Self.text(overview, now: Int64(time(nil))) } }
-        render(overview.claims) { Self.table(overview) }
+        if isVerbose { return render(overview) { NetworkListing.text(overview, now: Int64(time(nil))) } }
+        render(overview.claims) { NetworkListing.table(overview) }
         for part in overview.foreign {
             console.note("\(overview.node) does not use \(part) for containers, because its host already uses it")
         }
         if !overview.waiting.isEmpty { console.note("\(overview.node): \(overview.waiting)") }
     }
+}
 
+/// Formats the output of `sctl node list --network`.
+enum NetworkListing {
     static func table(_ overview: NetworkOverviewResponse) -> String {
         var table = Table("SUBNET", "NODE", "STATE", "ADDRESS", "ROUTE")
         for claim in overview.claims {

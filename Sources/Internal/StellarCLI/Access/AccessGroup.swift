@@ -5,22 +5,22 @@ import StellarPlatform
 import StellarRPC
 import SwiftProtobuf
 
-struct ClusterAccessGroup: AsyncParsableCommand {
+struct AccessGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "access",
         abstract: "Manage who can use the cluster remotely.",
         discussion: """
             Root on a node has full access to all nodes of its cluster, and does not need a login.
             """,
-        subcommands: [ClusterAccessGrant.self, ClusterAccessList.self, ClusterAccessRevoke.self, ClusterAccessCA.self]
+        subcommands: [AccessGrant.self, AccessList.self, AccessRevoke.self]
     )
 }
 
-struct ClusterAccessGrant: Verb {
+struct AccessGrant: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "grant",
         abstract: "Create a login file or API token for a user.",
-        usage: "sctl [global options] cluster access grant <name> --role <role> [options]",
+        usage: "sctl [global options] access grant <name> --role <role> [options]",
         discussion: """
             Prints a login file to use with 'sctl login'. Anyone with the file has its role, so keep it secret. The \
             roles are:
@@ -33,9 +33,9 @@ struct ClusterAccessGrant: Verb {
             name, a shared network or a published port, an admin must deploy that change once.
 
             EXAMPLES:
-              sctl cluster access grant alice --role admin > alice.login
-              sctl cluster access grant ci --role deploy --apps 'shop-*' > ci.login
-              sctl cluster access grant prometheus --role view --token
+              sctl access grant alice --role admin > alice.login
+              sctl access grant ci --role deploy --apps 'shop-*' > ci.login
+              sctl access grant prometheus --role view --token
             """
     )
 
@@ -84,11 +84,11 @@ struct ClusterAccessGrant: Verb {
     }
 }
 
-struct ClusterAccessList: Verb {
+struct AccessList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List the nodes and users that have a certificate or token.",
-        usage: "sctl [global options] cluster access list [--tokens]"
+        usage: "sctl [global options] access list [--tokens | --ca]"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -96,7 +96,11 @@ struct ClusterAccessList: Verb {
     @Flag(help: "List the join tokens that can still be used instead.")
     var tokens = false
 
+    @Flag(help: "Print the cluster's CA certificate instead, which clients of the HTTP API need.")
+    var ca = false
+
     func run() async throws {
+        if ca { return console.write(Array(try await withClient { try await $0.access.authority().certificate }.utf8)) }
         if tokens { return try await listTokens() }
         let credentials = try await withClient { try await $0.access.credentials() }
         render(credentials) {
@@ -129,22 +133,22 @@ struct ClusterAccessList: Verb {
     }
 }
 
-struct ClusterAccessRevoke: Verb {
+struct AccessRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
         abstract: "Revoke a user's access, or a join token.",
-        usage: "sctl [global options] cluster access revoke <name>",
+        usage: "sctl [global options] access revoke <name>",
         discussion: """
             Revokes the user's login files, API tokens and dashboard sessions. If you revoke a join token, the \
             nodes that have already used it keep their access.
 
             EXAMPLES:
-              sctl cluster access revoke alice
+              sctl access revoke alice
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "The user's name or the token's ID, from 'sctl cluster access list'.") var name: String
+    @Argument(help: "The user's name or the token's ID, from 'sctl access list'.") var name: String
 
     func run() async throws {
         try await withClient { client in
@@ -157,20 +161,5 @@ struct ClusterAccessRevoke: Verb {
             }
         }
         report(name, "revoked", "revoked access for \(name)")
-    }
-}
-
-struct ClusterAccessCA: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "ca",
-        abstract: "Print the cluster's CA certificate.",
-        usage: "sctl [global options] cluster access ca > ca.pem",
-        discussion: "Clients of the HTTP API need this certificate to verify the nodes."
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        console.write(Array(try await withClient { try await $0.access.authority().certificate }.utf8))
     }
 }

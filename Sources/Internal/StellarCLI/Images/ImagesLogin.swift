@@ -4,30 +4,22 @@ import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct RegistryGroup: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "registry",
-        abstract: "Manage credentials for private image registries.",
-        subcommands: [RegistryLogin.self, RegistryLogout.self, RegistryList.self]
-    )
-}
-
-struct RegistryLogin: Verb {
+struct ImagesLogin: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "login",
         abstract: "Log all nodes in to a private registry.",
-        usage: "sctl [global options] registry login <registry> --username <user>",
+        usage: "sctl [global options] images login <registry> --username <user>",
         discussion: """
             Checks the credentials and stores them in the cluster. Anyone who can deploy can then run the images that \
             these credentials can read, so use a read-only token.
 
             EXAMPLES:
               # Prompt for the password or token
-              sctl registry login ghcr.io -u alice
+              sctl images login ghcr.io -u alice
               # Read it from stdin
-              echo "$TOKEN" | sctl registry login ghcr.io -u ci
+              echo "$TOKEN" | sctl images login ghcr.io -u ci
               # Use another account for the images under a path
-              sctl registry login ghcr.io/acme -u acme-bot
+              sctl images login ghcr.io/acme -u acme-bot
             """
     )
 
@@ -51,45 +43,26 @@ struct RegistryLogin: Verb {
     }
 }
 
-struct RegistryLogout: Verb {
+struct ImagesLogout: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logout",
         abstract: "Remove a registry's credentials from the cluster.",
-        usage: "sctl [global options] registry logout <registry>",
+        usage: "sctl [global options] images logout <registry>",
         discussion: """
             Images that nodes have already pulled are not removed.
 
             EXAMPLES:
-              sctl registry logout ghcr.io
+              sctl images logout ghcr.io
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The host and any path, from 'sctl registry list'.", valueName: "registry"))
+    @Argument(help: ArgumentHelp("The host and any path, from 'sctl images list --logins'.", valueName: "registry"))
     var registry: String
 
     func run() async throws {
         try await withClient { try await $0.images.logout(.with { $0.registry = registry }) }
         report(registry, "logged out", "Logged out of \(registry)")
-    }
-}
-
-struct RegistryList: Verb {
-    static let configuration = CommandConfiguration.verb(
-        commandName: "list",
-        abstract: "List the registries that the cluster is logged in to.",
-        usage: "sctl [global options] registry list"
-    )
-
-    @OptionGroup(title: "Global options") var globals: GlobalOptions
-
-    func run() async throws {
-        let logins = try await withClient { try await $0.images.logins().logins }
-        render(logins) {
-            var table = Table(["REGISTRY", "USER"], minimumWidth: 0)
-            for login in logins { table.add(login.registry, login.user) }
-            return table.text
-        }
     }
 }

@@ -2,11 +2,11 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 
-struct NetworkEncrypt: Verb {
+struct ClusterEncrypt: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "encrypt",
         abstract: "Switch all nodes to WireGuard over SSH.",
-        usage: "sctl [global options] network encrypt",
+        usage: "sctl [global options] cluster encrypt",
         discussion: """
             WireGuard encrypts the traffic between nodes, and lets machines behind NAT join. One node must accept \
             connections from all others on 9000/tcp and on its WireGuardPort, which is 7947/udp by default.
@@ -15,7 +15,7 @@ struct NetworkEncrypt: Verb {
             If the command is interrupted, run it again.
 
             EXAMPLES:
-              sctl network encrypt
+              sctl cluster encrypt
             """
     )
 
@@ -52,7 +52,7 @@ extension ClusterHosts {
             try await waitUntilUp(names)
         } catch var failure as Failure {
             failure.notes.append(
-                "The switch to WireGuard needs every node. To finish it, run: \(Remedy("network", "encrypt"))"
+                "The switch to WireGuard needs every node. To finish it, run: \(Remedy("cluster", "encrypt"))"
             )
             throw failure
         }

@@ -2,11 +2,11 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 
-struct ApplicationsRebalance: AppVerb {
+struct NodeRebalance: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rebalance",
         abstract: "Balance apps and replicas across the nodes.",
-        usage: "sctl [global options] applications rebalance [<name>] [--dry-run]",
+        usage: "sctl [global options] node rebalance [<name>] [--dry-run]",
         discussion: """
             Replicas do not move automatically when a node joins or is uncordoned. This command starts the moves and \
             returns without waiting for them. Use 'sctl why' to follow their progress.
@@ -14,8 +14,8 @@ struct ApplicationsRebalance: AppVerb {
             An app's single-replica services move together, or join those that cannot move. No app leaves its group of nodes.
 
             EXAMPLES:
-              sctl apps rebalance --dry-run  # Show which replicas would move
-              sctl apps rebalance shop       # Rebalance one app
+              sctl node rebalance --dry-run  # Show which replicas would move
+              sctl node rebalance shop       # Rebalance one app
             """
     )
 

@@ -1,0 +1,98 @@
+import StellarAPI
+import StellarCompose
+import StellarCore
+import StellarPlatform
+import StellarTransfer
+
+// Keeps the environments of a project apart, from each other and from other projects.
+extension ComposeProject {
+    private var environment: ProjectEnvironment? { document.selection?.environment }
+
+    /// The real paths of `.env` and the other environments' variables, unless Git tracks them. They must stay on this machine.
+    /// Blocking.
+    var foreignEnvFiles: [String] {
+        guard let environment, let directory = directory.realPath else { return [] }
+        let names = [".env"] + document.environments.filter { $0 != environment }.map { ".env.\($0)" }
+        let used = document.inputs.compactMap { $0.file?.realPath }
+        return names.map { "\(directory)/\($0)" }.filter {
+            document.reader.kind(of: $0) == .file && !used.contains($0) && !isTrackedByGit($0)
+        }
+    }
+
+    /// Throws if a read-only mount would upload one of the ``foreignEnvFiles``. A writable one asks about untracked files.
+    func checkMounts(excluding files: [String]) throws {
+        for source in Set(document.contentMounts.map(\.volume.source)).sorted() {
+            let path = try localPath(of: source).path
+            guard let file = files.first(where: { $0.isPath(below: path) })?.pathParts.last else { continue }
+            throw ComposeError(
+                "the mount \(source) would upload \(file), which is not for \(app.name). Mount a subdirectory, or build the files into the image"
+            )
+        }
+    }
+
+    /// The question before an app is created, which catches a typo or the wrong cluster.
+    var creationRisk: DeployRisk? {
+        let others = document.environments.map(\.name).joined(separator: ", ")
+        guard environment != nil || !others.isEmpty else { return nil }
+        let message =
+            environment.map { "\(app.name) would be a new app on this cluster, for the environment \($0)" }
+            ?? "\(app.name) would be a new app with your development settings. To use an environment (\(others)), add --environment NAME"
+        return DeployRisk(kind: .newApp, subject: app.name, message: message)
+    }
+
+    /// Throws if the files were not chosen for the app, as after loading a project without asking the cluster.
+    ///
+    /// - Parameter isSameProject: Whether Git shows that the app comes from this repository.
+    func checkFiles(against deployed: App?, isSameProject: Bool) throws {
+        let remembered = deployed.flatMap(FileSelection.init)
+        if let remembered, let selection = document.selection, remembered != selection, !document.knowsRememberedFiles {
+            throw StellarError(
+                .failedPrecondition,
+                "\(app.name) was deployed with \(remembered). Load its project with ClusterClient.project(in:options:)"
+            )
+        }
+        if let override = document.impliedOverride, remembered?.files != document.selection?.files {
+            throw StellarError(
+                .failedPrecondition,
+                "\(override.name) is usually for development, and \(app.name) does not use it. Name the files to deploy"
+            )
+        }
+        guard deployed != nil, document.selection != nil else { return }
+        let (old, new) = (remembered?.environment ?? .production, environment ?? .production)
+        guard old != new, !isSameProject || remembered?.environment != nil else { return }
+        let owner =
+            remembered?.environment.map { "is the environment \($0) of a project" } ?? "belongs to another project"
+        throw StellarError(
+            .alreadyExists,
+            "the app \(app.name) \(owner), so this deploy would replace it. Give this project another name with -p NAME"
+        )
+    }
+
+    /// Throws if the app would write to a host directory in which another environment of the project keeps data.
+    func checkHostDirectories(with client: ClusterClient) async throws {
+        guard let project = document.composeName, app.services.contains(where: { !$0.dataFolders.isEmpty }) else {
+            return
+        }
+        let base = environment?.base(of: project) ?? project
+        let plain = Name.app(forProject: base)
+        for name in try await client.apps().map(\.name)
+        where name != app.name && (name == plain || name.hasPrefix("\(plain)-")) {
+            guard let other = try await client.existingApp(name)?.definition.decodedSpec else { continue }
+            let theirs = FileSelection(of: other)?.environment
+            guard theirs.map({ Name.app(forProject: $0.project(for: base)) }) ?? plain == name else { continue }
+            for own in app.services {
+                let neighbors = other.services.filter { own.node == nil || $0.node == nil || own.node == $0.node }
+                let taken = neighbors.flatMap(\.dataFolders)
+                let shared = own.dataFolders.filter { path in
+                    taken.contains { $0.isPath(atOrBelow: path) || path.isPath(below: $0) }
+                }
+                guard let path = shared.min() else { continue }
+                throw StellarError(
+                    .failedPrecondition,
+                    "\(app.name).\(own.name) would write to \(path), where \(name) keeps its data. Use a named volume, or give each "
+                        + "environment its own path"
+                )
+            }
+        }
+    }
+}

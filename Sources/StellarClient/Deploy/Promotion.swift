@@ -1,0 +1,81 @@
+import StellarAPI
+import StellarCompose
+import StellarCore
+import SwiftProtobuf
+
+/// Makes a deploy use the images that another environment of its project is running.
+struct Promotion: Sendable {
+    /// The name of that environment's app.
+    let source: String
+    /// The commit that those images were deployed from.
+    let commit: GitCommit?
+    /// The source's image for each tag that the app gets. Only the app that owns a pushed image may run it.
+    private(set) var copies: [String: String] = [:]
+
+    /// Replaces the builds of an app with the other environment's images.
+    init(from name: String, to app: inout App, of document: AppDocument, client: ClusterClient) async throws {
+        guard let project = document.composeName else {
+            throw StellarError(.invalidArgument, "only a compose project has environments to promote from")
+        }
+        let base = document.selection?.environment?.base(of: project) ?? project
+        source = Name.app(forProject: try ProjectEnvironment(name).project(for: base))
+        guard source != app.name else {
+            throw StellarError(
+                .invalidArgument,
+                "cannot promote \(source) to itself; name the target with --environment"
+            )
+        }
+        guard let running = try await client.existingApp(source), let spec = running.definition.decodedSpec else {
+            throw StellarError(.notFound, "cannot promote from \(name): this cluster has no app \(source)")
+        }
+        guard !running.updating, running.failure.outcome != .stopped else {
+            let state = running.updating ? "is being deployed" : "runs a deploy that has failed"
+            throw StellarError(
+                .failedPrecondition,
+                "cannot promote \(source), because it \(state). See: \(Remedy("why", source))"
+            )
+        }
+        commit = Provenance(running.definition.provenance)?.commit
+        for (index, service) in app.services.enumerated() {
+            let digest = running.services.first { ContainerID($0.name)?.service == service.name }?.imageDigest.nonEmpty
+            let tested = spec.service(named: service.name).flatMap { ImageReference($0.image) }
+            guard let tested, let digest else {
+                guard service.build != nil else { continue }
+                throw StellarError(
+                    .failedPrecondition,
+                    "cannot promote \(service.name), because it is missing or stopped in \(source)"
+                )
+            }
+            let own = ImageReference(service.image)
+            let isSameRepository =
+                own?.repository == tested.repository
+                || tested.isPushed && own?.pushed(for: tested.owner)?.repository == tested.repository
+            guard service.build != nil || isSameRepository else { continue }
+            // Whoever may deploy the source must not choose any image for the target.
+            guard isSameRepository || tested.owner == source else {
+                throw StellarError(
+                    .failedPrecondition,
+                    "cannot promote \(service.name): \(source) runs \(ImageReference.shown("\(tested)")), which is not this project's build"
+                )
+            }
+            app.services[index].build = nil
+            if tested.owner != nil, let tag = tested.pushed(for: app.name)?.description {
+                copies[tag] = tested.pinned(to: digest).description
+                app.services[index].image = tag
+            } else {
+                app.services[index].image = tested.pinned(to: digest).description
+            }
+        }
+    }
+
+    /// Copies the images within the cluster.
+    func copyImages(with client: ClusterClient) async throws {
+        for (tag, image) in copies.sorted(by: { $0.key < $1.key }) {
+            var start = ImagesPushStart()
+            start.name = tag
+            start.copyOf = image
+            var upload = ImageUpload(of: ImageArchive()) { _, _, _ in }
+            _ = try await client.call { try await upload.run(start, $0) }
+        }
+    }
+}
