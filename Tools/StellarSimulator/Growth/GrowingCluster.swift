@@ -195,6 +195,7 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         let named = model.services(namedBy: command.change, in: app)
         let others = checks.processes.filter { $0.id.app != app || !named.contains($0.id.service) }
         let nodes = Set(checks.singles(of: app).values)
+        let idle = checks.nodesWithIdleData(of: app).subtracting(nodes)
         let old = model.apps[app]
         try send(command, to: anyNode()).get()
         model.apply(command.change, to: app)
@@ -210,7 +211,9 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
             let isTied = service.kind == .database || service.node != nil
             return model.apps[app]?.replicas(of: name) == 1 && (before > 1 || before == 0 && isTied)
         }
-        try checks.check(checks.singles(of: app), of: app, useAtMost: nodes.count + unavoidable)
+        // An app already depends on the node of a stopped database.
+        let singles = checks.singles(of: app).filter { !idle.contains($0.value) }
+        try checks.check(singles, of: app, useAtMost: nodes.count + unavoidable)
     }
 
     private func send(_ command: GrowthCommands.Command, to node: Int) throws -> Result<Void, StellarError> {

@@ -99,6 +99,12 @@ struct GrowthChecks {
         return Dictionary(grouping: entries, by: \.slot.service).compactMapValues { $0.count == 1 ? $0[0].node : nil }
     }
 
+    /// The nodes that have the volumes of an app's stopped services.
+    func nodesWithIdleData(of app: String) -> Set<String> {
+        guard let desired = apps(on: 0)[app] else { return [] }
+        return Set(desired.volumes.homes.filter { desired.replicas(using: $0.key).isEmpty }.values)
+    }
+
     /// Checks that the given ``singles(of:seenBy:)`` are on at most `limit` nodes.
     func check(_ singles: [String: String], of app: String, useAtMost limit: Int) throws {
         guard Set(singles.values).count > max(limit, 1) else { return }
