@@ -69,10 +69,7 @@ facts() {
     authority=$data/pki/authority.pem
     [ -e "$authority" ] || authority=$data/pki.replaced/authority.pem
     if [ -e "$authority" ]; then
-        # During a rotation, the node trusts several CAs.
-        for n in 1 $(seq 2 "$(grep -c 'BEGIN CERTIFICATE' "$authority")"); do
-            echo "cluster=$(awk -v n="$n" '/BEGIN CERTIFICATE/ && ++i == n, /END CERTIFICATE/' "$authority" | checksum)"
-        done
+        echo "cluster=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$authority" | checksum)"
     elif [ -e "$data/stellar.db" ]; then
         echo cluster=unknown
     fi

@@ -63,15 +63,6 @@ import Testing
                 authority,
                 in: "\(directory)/b"
             )
-            // In the middle of a rotation, the nodes have certificates from two CAs with the same name.
-            let new = try CertificateAuthority.make(cluster: one.own.cluster)
-            let accepting = CertificateAuthority(
-                certificate: authority.certificate + new.certificate,
-                key: authority.key
-            )
-            let using = CertificateAuthority(certificate: new.certificate + authority.certificate, key: new.key)
-            try one.change(to: accepting, renews: false)
-            try other.change(to: using, renews: true)
             let stranger = try NodeIdentity.found(node: "a", in: "\(directory)/c")
             let service = RPCService(
                 name: "test.T",
@@ -102,6 +93,51 @@ import Testing
             try other.renewIfDue(now: other.clock.now, logger)
             try await expectEqual(call(other, as: "a"), "node b")
             await server.shutdown(grace: .zero)
+        }
+    }
+
+    /// The holder of the CA's key can sign any name.
+    @Test func aRestrictedPoolChecksTheKeyOfEachName() async throws {
+        try await TemporaryDirectory.with { directory in
+            let node = try NodeIdentity.found(node: "a", in: "\(directory)/a")
+            let key = try KeyPair()
+            let impostor = try NodeIdentity.save(
+                certificate: try node.authority.issue(node.own, publicKey: key.publicKey, expiry: node.expiry),
+                key: key.pem,
+                node.authority,
+                in: "\(directory)/b"
+            )
+            let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            let clients = await NodeClients(tls: node.client, isRemoved: { _ in false }, logger: logger).restricted {
+                $0 == node.own && $1.keyFingerprint == node.fingerprint
+            }
+            let service = RPCService(name: "test.T", methods: [.unary(bytes: "Ping") { _, _ in .init() }])
+            for (identity, isAccepted) in [(node, true), (impostor, false)] {
+                let server = RPCServer(services: [service], configuration: .init(tls: identity.server))
+                let address = try await server.bind(.tcp(host: "127.0.0.1", port: 0))
+                let client = try await clients.client("\(address)", of: "a", limit: nil)
+                let response = try? await client.rpc.unary(RPCMethod("test.T", "Ping"), .init())
+                #expect((response != nil) == isAccepted)
+                await server.shutdown(grace: .zero)
+            }
+            await clients.close()
+        }
+    }
+
+    @Test func aNodeSavesOnlyOneUsableCA() async throws {
+        try await TemporaryDirectory.with { directory in
+            let node = try NodeIdentity.found(node: "a", in: "\(directory)/a")
+            let (old, new) = (try node.authority, try CertificateAuthority.make(cluster: node.own.cluster))
+            #expect(throws: (any Error).self) { try node.saveNext(.init(certificate: new.certificate, key: "")) }
+            try node.saveNext(new)
+            #expect(throws: (any Error).self) { try node.saveNext(old) }
+            try expectEqual(node.authority, old)
+            await #expect(throws: CancellationError.self) {
+                try await node.installNext { _, _ in throw CancellationError() }
+            }
+            try expectEqual(node.authority, old)
+            try await node.installNext { _, _ in }
+            try expectEqual(node.authority, new)
         }
     }
 

@@ -125,15 +125,10 @@ struct CompatibilityTests {
             let user = try await second.inside("sh", "-c", call, BuiltProduct.path("sctl"))
             #expect(user.status == 8 && user.errors.contains("sudo"), "\(user)")
 
-            // These commands would invalidate the certificate that they use.
+            // This would invalidate the certificate that it uses.
             try await first.sees([(second, "alive")])
-            for (command, reason) in [
-                ("cluster rotate", "without --addr"), ("node remove \(second.name)", "cannot remove itself"),
-                ("node remove --gone --force --rotate \(first.name)", "without --addr"),
-            ] {
-                let refused = try await second.asUser("sctl --addr \(first.address) \(command)")
-                #expect(refused.status == 7 && refused.errors.contains(reason), "\(refused)")
-            }
+            let removal = try await second.asUser("sctl --addr \(first.address) node remove \(second.name)")
+            #expect(removal.status == 7 && removal.errors.contains("cannot remove itself"), "\(removal)")
 
             // A saved login, which may do less or have expired, is used only if it is named.
             let login = try await first.sctl("access", "grant", "eve", "--role", "view")

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarRPC
 import StellarTestKit
 import Testing
 
@@ -265,36 +266,52 @@ struct SecuredClusterTests {
         }
     }
 
-    /// A node that joined during a rotation would keep trusting the old CA.
-    @Test func noNodeIsAdmittedDuringRotation() async throws {
+    /// The daemon dies after it has saved the new CA. Until then, a thief could still grant access.
+    @Test func anInterruptedRotationEndsAllAccessAtTheNextStart() async throws {
         try await StellarCluster.with(2) { cluster in
             let (first, host) = (cluster.nodes[0], cluster.nodes[1])
             try await first.start()
-            func authorities(_ node: StellarCluster.Node) throws -> String {
-                try String(contentsOfFile: "\(node.dataDirectory)/pki/authority.pem", encoding: .utf8)
-            }
-            let old = try authorities(first)
-            async let rotation = first.run("cluster", "rotate")
-            try await eventually("there are two authorities") { try authorities(first) != old }
-            // Interrupt the rotation.
+            let own = try String(contentsOfFile: "\(first.dataDirectory)/pki/authority.pem", encoding: .utf8)
+            let new = try CertificateAuthority.make(name: try #require(Certificate(pem: own)?.commonName))
+            try TemporaryDirectory.write(Array(new.file.utf8), to: "\(first.dataDirectory)/pki/next-authority.pem")
+            try await first.sctl("access", "grant", "eve", "--role", "admin")
+            try await first.sctl("cluster", "token")
+            try await first.sctl("cluster", "admission", "open", "1h")
+            let keys = try first.gossipKeys()
             first.kill()
-            _ = try await rotation
+            try await first.start()
+            try expectValue(first.gossipKeys()) { Set($0).isDisjoint(with: keys) }
+            try await expectValue(first.sctl("access", "list")) { !$0.contains("eve") }
+            try await expectEqual(first.sctl("access", "list", "--tokens", "-o", "name"), "")
+            try await expectValue(first.sctl("cluster", "admission")) { $0.contains("closed") }
+
+            // Only that start ends access.
+            try await first.sctl("cluster", "admission", "open", "5m")
+            await first.stop()
             try await first.start()
             host.flags = ["--peer", first.address]
-            try host.launch()
-            try await eventually("the host waits") { host.logs("rotating its CA") }
-            for command in [["access", "grant", "eve", "--role", "admin"], ["cluster", "token"]] {
-                let result = try await first.inside(
-                    [BuiltProduct.path("sctl"), "--addr", first.socket] + command
-                )
-                #expect(result.status != 0 && result.errors.contains("rotating its CA"), "\(result)")
-            }
-            try await first.sctl("cluster", "rotate")
-            try await expectValue(first.sctl("cluster", "admission")) { $0.contains("closed") }
-            try await first.sctl("cluster", "admission", "open", "5m")
-            try await host.responds()
-            try expectEqual(authorities(host), authorities(first))
-            try expectValue(authorities(host)) { !$0.contains(old) }
+            try await host.start()
+            try expectEqual(
+                String(contentsOfFile: "\(host.dataDirectory)/pki/authority.pem", encoding: .utf8),
+                new.file
+            )
+        }
+    }
+
+    /// Gossip takes a few seconds to notice that a node has stopped answering.
+    @Test func aNodeThatDoesNotAnswerStopsARotationBeforeItChangesAnything() async throws {
+        try await StellarCluster.with(2) { cluster in
+            try await cluster.form()
+            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
+            let login = try await first.sctl("access", "grant", "alice", "--role", "admin")
+            let block = ["INPUT", "-p", "tcp", "--dport", "9000", "-j", "REJECT", "--reject-with", "tcp-reset"]
+            try await requireStatus(second.inside(["iptables", "-I"] + block), 0)
+            let refusal = try await first.run("cluster", "rotate")
+            #expect(refusal.status == 7 && refusal.errors.contains(second.name), "\(refusal)")
+            try await expectStatus(second.inside(first.sctlCommand(login: login) + ["ls"]), 0)
+
+            let forced = try await first.run("cluster", "rotate", "--force")
+            #expect(forced.status == 0 && forced.errors.contains("their apps and data: \(second.name)"), "\(forced)")
         }
     }
 }

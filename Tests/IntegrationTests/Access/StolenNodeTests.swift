@@ -59,18 +59,23 @@ struct StolenNodeTests {
             // The thief may have listed a node of their own, which takes no part in the rotation, like the offline one.
             let impostor = try home.sctlCommand(certificateIn: offline.dataDirectory)
             try await expectStatus(laptop.inside(impostor + ["ls"]), 0)
-            func certificate() throws -> Data {
-                try Data(contentsOf: URL(filePath: "\(home.dataDirectory)/pki/node.pem"))
-            }
-            let oldCertificate = try certificate()
-            async let removing = home.run("node", "remove", "--gone", "--force", "--rotate", stolen.name)
-            try await eventually("the new CA signs") { try certificate() != oldCertificate }
-            try await expectStatus(
-                laptop.inside(home.sctlCommand(certificateIn: offline.dataDirectory) + ["ls"]),
-                Self.refused
+            // It keeps opening ways in until the last moment.
+            let attack = "while :; do \"$@\" cluster admission open 1h; \"$@\" cluster token; done"
+            let attacker = try BackgroundProcess(
+                "nsenter",
+                [laptop.wrapper[1], "sh", "-c", attack, "sh"] + impostor,
+                log: "\(laptop.directory)/attack"
             )
-            let removal = try await removing
+            defer { attacker.kill() }
+            try await eventually("the attack works") { try await !home.sctl("cluster", "admission").contains("closed") }
+            let removal = try await home.run("node", "remove", "--gone", "--force", "--rotate", stolen.name)
             try #require(removal.status == 0, "\(removal)")
+            try await expectValue(home.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await expectEqual(home.sctl("access", "list", "--tokens", "-o", "name"), "")
+            try await expectValue(home.sctl("events", "--all-apps")) {
+                $0.contains("rotated the certificate authority")
+            }
+            attacker.kill()
             let order = [
                 "Check the apps", "shop (", "were offline", offline.name, "ci, thief", "secrets of these apps",
             ]

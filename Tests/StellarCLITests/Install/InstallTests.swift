@@ -78,11 +78,6 @@ struct InstallTests {
         #expect(throws: Failure.self) { try host.checkIsNode("web-1", of: "def") }
     }
 
-    @Test(arguments: ["old", "new"])
-    func recognizesNodeDuringRotation(authority: String) throws {
-        try host("hostname=web-1\ncluster=old\ncluster=new").checkIsNode("web-1", of: authority)
-    }
-
     @Test(arguments: [
         ("{}", ["9000/tcp", "7947/udp"]),
         (#"{"GRPCAddress": "10.0.0.1:7950", "WireGuardPort": 7948}"#, ["7950/tcp", "7948/udp"]),

@@ -132,18 +132,4 @@ import Testing
             try expectEqual(subject(source, fixture, at: start + .seconds(9)), "renewed")
         }
     }
-
-    @Test func reloadIsImmediateAndThrowsTheReason() async throws {
-        try await TLSFixture.with { fixture in
-            let source = try TLSContextSource(server: fixture.serverConfiguration, logger: .silent)
-            let start = NIODeadline.now()
-            let renewed = try await fixture.authority.issue("renewed", names: ["DNS:localhost"], for: .server)
-            try await replace(fixture.server, with: renewed)
-            try source.reload()
-            try expectEqual(subject(source, fixture, at: start), "renewed")
-            try TemporaryDirectory.write([], to: fixture.server.key)
-            #expect(throws: RPCTLSError.self) { try source.reload() }
-            try expectEqual(subject(source, fixture, at: start), "renewed")
-        }
-    }
 }

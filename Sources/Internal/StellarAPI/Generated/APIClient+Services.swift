@@ -82,7 +82,7 @@ extension APIClient {
         }
 
         /// Rotates the cluster's CA. Nodes get new certificates; all other certificates and tokens become invalid.
-        /// A caller with a node's certificate is refused, because the rotation would close its connection.
+        /// The daemons restart right after the response.
         public func changeAuthority(_ request: AccessChangeAuthorityRequest) async throws -> AccessChangeAuthorityResponse {
             try await client.call(StellarMethods.Access.changeAuthority, request)
         }
@@ -717,8 +717,8 @@ extension APIClient {
         }
 
         /// Runs one step of a CA rotation.
-        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws -> PeerNodeChangeAuthorityResponse {
-            try await client.call(StellarMethods.PeerNode.changeAuthority, request)
+        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws {
+            try await client.send(StellarMethods.PeerNode.changeAuthority, request)
         }
 
         /// Returns the resource usage of the replicas.

@@ -84,7 +84,7 @@ public nonisolated struct AccessChangeAuthorityRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Whether to go ahead while nodes are offline. Those then need an admin to rejoin.
+  /// Whether to go ahead while nodes are offline or not ready. Those then need an admin to rejoin.
   public var force: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -100,6 +100,12 @@ public nonisolated struct AccessChangeAuthorityResponse: Sendable {
 
   /// What to inspect or replace if the old keys were stolen, in a safe order.
   public var steps: [String] = []
+
+  /// The nodes that have received the new CA.
+  public var nodes: [String] = []
+
+  /// The new CA's certificate, in PEM format.
+  public var certificate: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -891,7 +897,7 @@ nonisolated extension AccessChangeAuthorityRequest: SwiftProtobuf.Message, Swift
 
 nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ChangeAuthorityResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}nodes\0\u{1}certificate\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -900,6 +906,8 @@ nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, Swif
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.steps) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.nodes) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
       default: break
       }
     }
@@ -909,11 +917,19 @@ nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, Swif
     if !self.steps.isEmpty {
       try visitor.visitRepeatedStringField(value: self.steps, fieldNumber: 1)
     }
+    if !self.nodes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.nodes, fieldNumber: 2)
+    }
+    if !self.certificate.isEmpty {
+      try visitor.visitSingularStringField(value: self.certificate, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessChangeAuthorityResponse, rhs: AccessChangeAuthorityResponse) -> Bool {
     if lhs.steps != rhs.steps {return false}
+    if lhs.nodes != rhs.nodes {return false}
+    if lhs.certificate != rhs.certificate {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

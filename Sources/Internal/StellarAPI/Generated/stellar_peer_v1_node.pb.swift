@@ -86,13 +86,10 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
 
   public var step: PeerNodeChangeAuthorityRequest.Step = .unknown
 
-  /// The new CA's certificate. This and its key are in PEM format.
+  /// With INSTALL: the new CA's certificate. This and its key are in PEM format.
   public var certificate: String = String()
 
   public var key: String = String()
-
-  /// With USE: the keys of the nodes that take part. No other node is served until the rotation has finished.
-  public var nodeKeys: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -100,14 +97,11 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     public typealias RawValue = Int
     case unknown // = 0
 
-    /// Trusts both the old and the new CA.
-    case accept // = 1
+    /// Encrypts the database with a new key, which also shows that the node can write to its disk.
+    case prepare // = 1
 
-    /// Signs with the new CA, and reissues the node's certificate.
-    case use // = 2
-
-    /// Trusts only the new CA.
-    case finish // = 3
+    /// Saves the new CA, and restarts the daemon to install it.
+    case install // = 2
     case UNRECOGNIZED(Int)
 
     public init() {
@@ -117,9 +111,8 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     public init?(rawValue: Int) {
       switch rawValue {
       case 0: self = .unknown
-      case 1: self = .accept
-      case 2: self = .use
-      case 3: self = .finish
+      case 1: self = .prepare
+      case 2: self = .install
       default: self = .UNRECOGNIZED(rawValue)
       }
     }
@@ -127,9 +120,8 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     public var rawValue: Int {
       switch self {
       case .unknown: return 0
-      case .accept: return 1
-      case .use: return 2
-      case .finish: return 3
+      case .prepare: return 1
+      case .install: return 2
       case .UNRECOGNIZED(let i): return i
       }
     }
@@ -137,25 +129,11 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     // The compiler won't synthesize support with the UNRECOGNIZED case.
     public static let allCases: [PeerNodeChangeAuthorityRequest.Step] = [
       .unknown,
-      .accept,
-      .use,
-      .finish,
+      .prepare,
+      .install,
     ]
 
   }
-
-  public init() {}
-}
-
-public nonisolated struct PeerNodeChangeAuthorityResponse: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The SHA-256 hash of the node's public key, in hexadecimal.
-  public var nodeKey: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 }
@@ -710,7 +688,7 @@ nonisolated extension PeerNodeVolumeSizesResponse: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeChangeAuthorityRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0\u{3}node_keys\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -721,7 +699,6 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
       case 1: try { try decoder.decodeSingularEnumField(value: &self.step) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.key) }()
-      case 4: try { try decoder.decodeRepeatedStringField(value: &self.nodeKeys) }()
       default: break
       }
     }
@@ -737,9 +714,6 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if !self.key.isEmpty {
       try visitor.visitSingularStringField(value: self.key, fieldNumber: 3)
     }
-    if !self.nodeKeys.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.nodeKeys, fieldNumber: 4)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -747,44 +721,13 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if lhs.step != rhs.step {return false}
     if lhs.certificate != rhs.certificate {return false}
     if lhs.key != rhs.key {return false}
-    if lhs.nodeKeys != rhs.nodeKeys {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
 }
 
 nonisolated extension PeerNodeChangeAuthorityRequest.Step: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}ACCEPT\0\u{1}USE\0\u{1}FINISH\0")
-}
-
-nonisolated extension PeerNodeChangeAuthorityResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".NodeChangeAuthorityResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}node_key\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.nodeKey) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.nodeKey.isEmpty {
-      try visitor.visitSingularStringField(value: self.nodeKey, fieldNumber: 1)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: PeerNodeChangeAuthorityResponse, rhs: PeerNodeChangeAuthorityResponse) -> Bool {
-    if lhs.nodeKey != rhs.nodeKey {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}PREPARE\0\u{1}INSTALL\0")
 }
 
 nonisolated extension PeerNodeCheckAddressRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {

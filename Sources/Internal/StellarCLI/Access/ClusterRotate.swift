@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
+import StellarRPC
 import SwiftProtobuf
 
 struct ClusterRotate: Verb {
@@ -10,7 +11,7 @@ struct ClusterRotate: Verb {
         usage: "sctl [global options] cluster rotate [--force | --gossip-key]",
         discussion: """
             Run this after removing a node, or if someone may have copied a node's keys. All \
-            logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
+            logins and tokens stop working, and the admission window closes. The daemons and proxies restart, while containers keep running. Clients that trust \
             the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
             key. Backups are paused until you run 'sctl backups setup' again, because removed nodes know their password.
             """
@@ -41,14 +42,48 @@ extension Verb {
     /// - Parameter announce: Reports the success.
     func rotateAuthority(isForced: Bool, announce: () -> Void) async throws {
         let context = try globals.endpoint().contextName
-        let steps = try await withClient { client in
+        let (steps, missing) = try await withClient(limit: nil) { client in
             // This call verifies the node. After it, even a rotation that fails may have changed the CA.
             _ = try await client.access.status()
             defer { try? context.map(SavedContext.named)?.forgetAuthority() }
-            return try await client.access.changeAuthority(.with { $0.force = isForced }).steps
+            let rotation = try await client.access.changeAuthority(.with { $0.force = isForced })
+            console.note("Restarting the daemons, while containers keep running")
+            return (rotation.steps, await client.waitForRestarts(after: rotation))
         }
         announce()
         console.note("If the old keys were stolen, do the following in this order:")
         for (index, step) in steps.enumerated() { console.note("\(index + 1). \(step)".singleLine) }
+        guard !missing.isEmpty else { return }
+        throw Failure(
+            "these nodes have the new CA, but are not back yet: \(missing.joined(separator: ", "))",
+            status: .unavailable,
+            notes: ["Check them with: \(Remedy("node", "list"))", "On such a node, see: journalctl -u stellar"]
+        )
+    }
+}
+
+extension APIClient {
+    /// A daemon stops within 30 seconds at the latest.
+    private static let restartLimit = Duration.seconds(60)
+
+    /// Waits until the nodes have installed the new CA and found each other.
+    ///
+    /// - Returns: The nodes that have not in time. It is empty if the rotation has ended this client's login.
+    fileprivate func waitForRestarts(after rotation: AccessChangeAuthorityResponse) async -> [String] {
+        let client = APIClient(rpc, options: RPCCallOptions(timeout: .seconds(10)))
+        let end = ContinuousClock.now + Self.restartLimit
+        var missing = rotation.nodes
+        while !missing.isEmpty, ContinuousClock.now < end, (try? await Task.sleep(for: .seconds(1))) != nil {
+            do {
+                guard try await client.access.authority(.init()).certificate == rotation.certificate else { continue }
+                let nodes: [ClusterNode] = try await client.cluster.nodes()
+                missing.removeAll { name in nodes.contains { $0.id == name && $0.nodeStatus == .alive } }
+            } catch let error as RPCError where error.tls?.code == .untrusted {
+                return []
+            } catch {
+                continue
+            }
+        }
+        return missing
     }
 }

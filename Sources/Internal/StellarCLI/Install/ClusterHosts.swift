@@ -57,11 +57,11 @@ final class ClusterHosts {
 
     /// Whether a host is a node that was offline while the cluster's CA was replaced.
     func hasMissedRotation(_ host: HostDescription) async throws -> Bool {
-        guard !host.belongs(to: cluster), try await isMember(host.nodeName) else { return false }
+        guard host.cluster != cluster, try await isMember(host.nodeName) else { return false }
         let earlier = try await command.withClient(endpoint ?? context.endpoint()) {
             try await $0.access.authority(.init())
         }
-        return earlier.replaced.contains { host.belongs(to: HostDescription.checksum(ofAuthority: $0.certificate)) }
+        return earlier.replaced.contains { host.cluster == HostDescription.checksum(ofAuthority: $0.certificate) }
     }
 
     /// Whether a node was admitted and not removed, even if no node that is up has ever seen it.
@@ -169,7 +169,6 @@ extension APIClient {
     ///   A forged CA can have that name, but then its checksum matches no node of another cluster.
     func clusterChecksum(for context: SavedContext) async throws -> String {
         let trusted: String = try await self.access.authority()
-        // During a rotation the nodes' lists differ, but all contain the CA that is first in any of them.
         let certificate = CertificateAuthority(announced: trusted).certificate
         guard Certificate(pem: certificate)?.commonName == "Stellar \(context.cluster)" else {
             throw Failure("the cluster's CA does not belong to the context \(context.name)", status: .denied)

@@ -55,14 +55,11 @@ struct HostDescription {
         Digest.sha256(Array(certificate.utf8)).hexadecimal
     }
 
-    /// Whether the host trusts the CA with this checksum.
-    func belongs(to cluster: String) -> Bool { values["cluster"]?.contains(cluster) ?? false }
-
     /// Guards against an SSH address that now leads to another machine.
     ///
     /// - Parameter expected: The checksum of the cluster's CA certificate.
     func checkIsNode(_ name: String, of expected: String) throws {
-        if nodeName == name, belongs(to: expected) { return }
+        if nodeName == name, cluster == expected { return }
         throw Failure(
             "\(host) is not the node \(name) any more; to record its new SSH address, run: \(Remedy("node", "add", "USER@HOST"))",
             status: .conflict

@@ -116,7 +116,7 @@ private struct Enrollment {
 
     private static func checkMembership(of installer: NodeInstaller, in hosts: ClusterHosts) async throws {
         let (name, host) = (installer.name, installer.host.name)
-        guard installer.facts.belongs(to: hosts.cluster) else {
+        guard installer.facts.cluster == hosts.cluster else {
             throw Failure(
                 "\(host) belongs to another cluster, or was removed from this one",
                 status: .conflict,

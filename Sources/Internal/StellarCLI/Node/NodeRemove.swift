@@ -80,13 +80,6 @@ struct NodeRemove: Verb {
         let isStopped =
             facts?.runsStellar == false && context?.nodes.count == 1 && (uninstall || facts?.nodeName == node)
         let nodes = isStopped ? [] : try await withCluster { try await $0.members() }
-        if rotate, !isStopped, let own = try await localNode() {
-            throw Failure(
-                "--rotate would close this connection, which uses the certificate of \(own); nothing was changed",
-                status: .conflict,
-                notes: ["Run this command without --addr."]
-            )
-        }
         let member = nodes.first { $0.id == node }
         if member != nil, let facts, let context {
             if try await !isNode(node, facts, in: context) { host = nil }

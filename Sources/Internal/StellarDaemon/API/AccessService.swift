@@ -2,7 +2,6 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarPeers
-import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -11,6 +10,7 @@ import SwiftProtobuf
 /// Implements the gRPC service `stellar.services.access.v1.Access`.
 struct AccessService: Sendable {
     var parts: AccessParts
+    var rotation: AuthorityRotation
     var cluster: ClusterOperations
     var cache: LiveAppCache
     var publicAddress: String
@@ -27,9 +27,8 @@ struct AccessService: Sendable {
         [
             .unary(StellarMethods.Access.authority) { (_: Google_Protobuf_Empty, _) in
                 var response = AccessAuthorityResponse()
-                let authority = try parts.identity.authority
-                response.certificate = authority.certificate
-                response.replaced = parts.records.notices(before: authority)
+                response.certificate = try parts.identity.authority.certificate
+                response.replaced = parts.records.notices
                 response.cluster = parts.identity.own.cluster
                 return response
             },
@@ -94,18 +93,8 @@ struct AccessService: Sendable {
             .unary(StellarMethods.Access.changeGossipKey) { (_: Google_Protobuf_Empty, _) in
                 try await parts.gossipKeys.change()
             },
-            .unary(StellarMethods.Access.changeAuthority) { (request: AccessChangeAuthorityRequest, caller) in
-                guard caller.identity?.role != .node else {
-                    throw StellarError(
-                        .failedPrecondition,
-                        "a rotation would close this connection, which uses a node's certificate; "
-                            + "run \(Remedy("cluster", "rotate")) without --addr"
-                    )
-                }
-                let steps = try await parts.rotation.run(isForced: request.force)
-                // Last, because the proxy's CA is stored under the gossip key.
-                try await SharedCertificates.replaceAuthority(in: cluster.store)
-                return AccessChangeAuthorityResponse.with { $0.steps = steps }
+            .unary(StellarMethods.Access.changeAuthority) { (request: AccessChangeAuthorityRequest, _) in
+                try await rotation.run(isForced: request.force)
             },
         ]
     }
@@ -114,8 +103,7 @@ struct AccessService: Sendable {
         [
             .unary(StellarMethods.Access.addresses) { (_: Google_Protobuf_Empty, caller) in
                 var response = await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
-                response.authority = try CertificateAuthority(announced: parts.identity.authority.certificate)
-                    .certificate
+                response.authority = try parts.identity.authority.certificate
                 response.retired = await retirement?.turnsClientsAway() ?? false
                 return response
             },

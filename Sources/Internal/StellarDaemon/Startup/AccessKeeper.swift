@@ -40,7 +40,6 @@ struct AccessKeeper: ServiceLifecycle.Service {
                         closeRefused(parts.credentials)
                     }
                 }
-                group.addTask { await closeOld(after: parts.rotated) }
                 group.addTask { await keepGossipKeys(parts.gossipKeys) }
             }
         }
@@ -122,45 +121,10 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
-    /// Lets the last step's response reach the node that leads the rotation.
-    private static let stepRest = Duration.seconds(1)
-    /// Lets the response to the rotation command reach its client on the old connection.
-    private static let rotationRest = Duration.seconds(10)
-
-    /// Closes old connections after a CA rotation. Certificates are verified only in the handshake, so clients must
-    /// reconnect with a certificate from the new CA.
-    private func closeOld(after rotated: Alarm) async {
-        await withDiscardingTaskGroup { group in
-            while !Task.isCancelled {
-                await rotated.wait()
-                server.closeConnections {
-                    $0.identity?.role == .node && $0.certificate.map(parts.credentials.isLeftOutOfRotation) == true
-                }
-                guard (try? parts.identity.authority.isInRotation) != true else { continue }
-                // From here on, handshakes with the old CA fail.
-                _ = try? server.reloadCertificates()
-                guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
-                // Otherwise an impostor node would be served again. A client without an identity may be
-                // mid-handshake.
-                server.closeConnections {
-                    $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil)
-                }
-                parts.identity.rotationKeys = nil
-                group.addTask {
-                    try? await server.closeConnections(
-                        after: { try await context.clock.sleep(for: Self.rotationRest) },
-                        where: { $0.certificate != nil }
-                    )
-                }
-            }
-        }
-    }
-
     /// Ends the calls of clients whose certificates are revoked.
     private func closeRefused(_ credentials: Credentials) {
         server.closeConnections { caller in
             guard let owner = caller.identity, let certificate = caller.certificate else { return false }
-            // Not `refuses`: a rotation unlists the login that started it, and that call must still return.
             return credentials.records.isRevoked(owner, certificate)
         }
     }

@@ -1,5 +1,3 @@
-import FoundationEssentials
-import Glibc
 import StellarCore
 import StellarNet
 import StellarPeers
@@ -48,15 +46,5 @@ struct AddressChange {
             if needsRestart { controller.stop() }
         }
         try Task.checkCancellation()
-    }
-
-    /// Replaces this process with a new daemon, which also works without a service manager.
-    static func restart() throws(StartError) {
-        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [] {
-            if let descriptor = Int32(name), descriptor > STDERR_FILENO { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
-        }
-        for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
-        execv(Disk.ownProgram, CommandLine.unsafeArgv)
-        throw StartError("cannot restart \(Disk.ownProgram) after the host's address changed; start it again")
     }
 }

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 package import Logging
 import ServiceLifecycle
@@ -89,7 +90,17 @@ package struct Daemon: Sendable {
         await context.resources.close()
         logger.info("stopped")
         claims.release()
-        if restarts { try AddressChange.restart() }
+        if restarts { try Self.restart() }
+    }
+
+    /// Replaces this process with a new daemon, which also works without a service manager.
+    private static func restart() throws(StartError) {
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? [] {
+            if let descriptor = Int32(name), descriptor > STDERR_FILENO { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+        }
+        for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
+        execv(Disk.ownProgram, CommandLine.unsafeArgv)
+        throw StartError("cannot restart \(Disk.ownProgram); start it again")
     }
 
     /// Binds the ports, and then prepares the host.
@@ -114,7 +125,7 @@ package struct Daemon: Sendable {
         return parts.start(api) + [addresses, GatewayService(parts, services: services)]
     }
 
-    /// - Returns: Whether the daemon stopped only to restart with a new address.
+    /// - Returns: Whether the daemon stopped only to restart.
     private func serve(
         _ services: [any ServiceLifecycle.Service],
         agent: Reconciler,
@@ -138,8 +149,14 @@ package struct Daemon: Sendable {
         async let _: Void = {
             guard (try? await AddressChange.wait(context, reload: reload)) != nil
             else { return }
-            self.logger.notice("the host's address changed; restarting the daemon, while containers keep running")
-            causes.address.store(true, ordering: .relaxed)
+            self.logger.notice("the host's address changed")
+            context.restart.wake()
+        }()
+        async let _: Void = {
+            await context.restart.wait()
+            guard !Task.isCancelled else { return }
+            self.logger.notice("restarting the daemon, while containers keep running")
+            causes.restart.store(true, ordering: .relaxed)
             await group.triggerGracefulShutdown()
         }()
         async let _ = {
@@ -153,11 +170,11 @@ package struct Daemon: Sendable {
             }
         }()
         try await group.run()
-        return causes.address.load(ordering: .relaxed) && !causes.signal.load(ordering: .relaxed)
+        return causes.restart.load(ordering: .relaxed) && !causes.signal.load(ordering: .relaxed)
     }
 
     private final class StopCauses: Sendable {
-        let address = Atomic(false)
+        let restart = Atomic(false)
         let signal = Atomic(false)
     }
 }

@@ -17,6 +17,8 @@ struct DaemonContext: Sendable {
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
+    /// Wake it to restart the daemon. Containers keep running.
+    let restart = Alarm()
     let reserve: DiskReserve
     let freezer: ContainerFreezer
     let identity: NodeIdentity

@@ -65,6 +65,7 @@ extension DaemonParts {
             ).service,
             AccessService(
                 parts: control.access,
+                rotation: rotation,
                 cluster: operations,
                 cache: traffic.cache,
                 publicAddress: context.configuration.publicAddress,
@@ -143,7 +144,7 @@ extension DaemonParts {
                 hostPaths: network.files.hostPaths,
                 volumes: volumes,
                 admissions: control.access.admissions,
-                rotation: control.access.rotation
+                rotation: rotation
             ).service,
         ]
     }

@@ -32,9 +32,14 @@ struct DaemonParts: Sendable {
     var backups: BackupCoordinator?
 
     var apps: Orchestrator { runtime.controlPlane.orchestrator }
+    var rotation: AuthorityRotation {
+        AuthorityRotation(credentials: control.access.credentials, cluster: operations, restart: context.restart)
+    }
 
     static func make(_ context: DaemonContext) async throws -> DaemonParts {
         let disk = try await StoreArea.open(context)
+        let keyring = KeyringFile(path: context.configuration.keyringPath)
+        try await AuthorityRotation.finish(identity: context.identity, store: disk.store, keyring: keyring)
         let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = cluster.operations(context, disk.store)

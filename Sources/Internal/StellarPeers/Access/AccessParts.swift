@@ -1,13 +1,9 @@
-package import StellarSystem
-
 /// The access control components of a node.
 package struct AccessParts: Sendable {
     package var identity: NodeIdentity
     package var records: AccessRecords
     package var admissions: Admissions
     package var gossipKeys: GossipKeys
-    /// Fires when a step of a CA rotation makes some certificates invalid.
-    package let rotated = Alarm()
 
     package init(identity: NodeIdentity, records: AccessRecords, admissions: Admissions, gossipKeys: GossipKeys) {
         self.identity = identity
@@ -18,7 +14,4 @@ package struct AccessParts: Sendable {
 
     package var credentials: Credentials { Credentials(identity: identity, records: records) }
     package var tokens: Tokens { Tokens(identity: identity, records: records) }
-    package var rotation: AuthorityRotation {
-        AuthorityRotation(credentials: credentials, gossipKeys: gossipKeys, narrowed: rotated)
-    }
 }

@@ -65,13 +65,14 @@ package struct AccessRecords: Sendable {
     /// Signs the notice that a CA was replaced, while its key is still at hand.
     func addNotice(ofReplacing authority: CertificateAuthority) async throws {
         let key = authority.fingerprint.hexadecimal
-        try await store.writeAndReplicate([Tables.replacedAuthorities.put(AccessReplacedAuthority(authority), at: key)])
+        try await store.write([Tables.replacedAuthorities.put(AccessReplacedAuthority(authority), at: key)])
     }
 
-    /// The notices of earlier CAs, the latest first. The current CA has one too if its rotation has failed early.
-    package func notices(before current: CertificateAuthority) -> [AccessReplacedAuthority] {
-        store.rows(in: Tables.replacedAuthorities).filter { $0.key != current.fingerprint.hexadecimal }
-            .sorted { $0.stamp > $1.stamp }.prefix(Self.maximumNotices).map(\.value)
+    /// The notices of earlier CAs, the latest first.
+    package var notices: [AccessReplacedAuthority] {
+        store.rows(in: Tables.replacedAuthorities).sorted { $0.stamp > $1.stamp }.prefix(Self.maximumNotices).map(
+            \.value
+        )
     }
 
     package func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }
@@ -84,6 +85,18 @@ package struct AccessRecords: Sendable {
 
     /// Returns the credentials of all nodes and clients, ordered by role and name.
     package func allCredentials() -> [AccessCredential] { store.rows(in: Tables.credentials).map(\.value) }
+
+    /// The credentials of clients.
+    var logins: [AccessCredential] { allCredentials().filter { $0.role != AccessRole.node.rawValue } }
+
+    /// Deletes the records of all logins and tokens.
+    func endAllLogins() async throws {
+        let changes =
+            logins.map { Tables.credentials.delete(Self.key(of: $0)) }
+            + store.keys(in: Tables.bearerTokens).map(Tables.bearerTokens.delete)
+            + store.keys(in: Tables.joinTokens).map(Tables.joinTokens.delete)
+        if !changes.isEmpty { try await store.write(changes) }
+    }
 
     /// Returns a node's public keys. There is only one, unless both sides of a network partition admitted the same
     /// name.
@@ -146,17 +159,8 @@ package struct AccessRecords: Sendable {
             || !store.entries(in: Tables.removedNodes).isEmpty || !store.entries(in: Tables.revokedCertificates).isEmpty
     }
 
-    /// Whether a node's key is refused, whichever name its certificate has.
-    func refuses(nodeKey fingerprint: String) -> Bool {
-        if isRevoked(fingerprint) { return true }
-        if store.entries(in: Tables.removedNodes).isEmpty, store.entries(in: Tables.revokedCertificates).isEmpty {
-            return false
-        }
-        return !allCredentials().contains { $0.role == AccessRole.node.rawValue && $0.fingerprint == fingerprint }
-    }
-
     /// Whether `sctl access list` shows a certificate. A node is listed by its key, because it renews its certificate.
-    private func isListed(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+    func isListed(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         let fingerprint = owner.role == .node ? certificate.keyFingerprint : certificate.fingerprint
         let key = Self.key(
             of: .with { ($0.role, $0.name, $0.fingerprint) = (owner.role.rawValue, owner.name, fingerprint) }

@@ -90,8 +90,6 @@ package final class Admissions: Sendable {
         let address = try count(caller)
         let (hello, nonces) = try await greet(requests, responses)
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
-        // A rotation in progress does not include this host, so it would keep trusting the old CA.
-        try authority.requireSettled()
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
         try await check(hello.name)
         let nodes = records.store.machines + [identity.own.name]
@@ -104,12 +102,6 @@ package final class Admissions: Sendable {
         }
         // Another host may have taken the name during the wait.
         try await check(hello.name)
-        guard try identity.authority.certificate == authority.certificate else {
-            throw StellarError(
-                .aborted,
-                "the cluster's CA changed; this node must ask to join again and will get a new code"
-            )
-        }
         logger.notice(
             "admitted a node",
             metadata: ["node": "\(hello.name)", "address": "\(address)", "reason": "\(reason)"]

@@ -1,168 +1,137 @@
 package import StellarAPI
 import StellarCore
+import StellarGossip
+import StellarPlatform
 import StellarRPC
-import StellarState
+package import StellarState
 import StellarStore
 package import StellarSystem
 import SwiftProtobuf
 
-/// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also re-encrypts its
-/// database with a new key, and gets a new gossip key.
+/// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also gets new keys for its
+/// database, for gossip and for the proxy's CA.
 ///
-/// ```
-///            accepted     signs
-/// before     old          old
-/// 1. accept  old, new     old
-/// 2. use     new, old     new, and each node has a new certificate
-/// 3. finish  new          new
-/// ```
+/// Each node saves the new CA, restarts its daemon, and installs the CA before it opens a port. So no process ever trusts
+/// both CAs, and no connection or call of a thief outlives the old one. Containers keep running.
 ///
-/// A step starts only after all nodes have finished the previous one, so nodes never reject each other. After a
-/// failure, the command can be run again and starts over with another new CA. From step 2 until the old connections are
-/// closed, a node serves only the nodes that take part: the holder of the old key may have listed a node of their own.
-///
-/// A node that is offline cannot get the new CA later by itself: whoever has the old key could pose as that node.
+/// A node that misses the new CA cannot get it later by itself: whoever has the old key could pose as that node.
 package struct AuthorityRotation: Sendable {
-    package typealias Step = PeerNodeChangeAuthorityRequest.Step
+    /// The timeout for a nearby node. The first step rewrites its database.
+    private static let limit = Duration.seconds(20)
 
-    /// The delay between steps. Nodes reload their certificate files when they connect, at most once per second.
-    private static let pause = Duration.seconds(2)
+    private let credentials: Credentials
+    private let cluster: ClusterOperations
+    private let restart: Alarm
 
-    package var credentials: Credentials
-    package var gossipKeys: GossipKeys
-    /// Woken when this node stops accepting some certificates.
-    package var narrowed: Alarm
+    /// - Parameter restart: Restarts this daemon when it is woken.
+    package init(credentials: Credentials, cluster: ClusterOperations, restart: Alarm) {
+        self.credentials = credentials
+        self.cluster = cluster
+        self.restart = restart
+    }
 
-    private var cluster: ClusterOperations { gossipKeys.cluster }
-
-    /// - Parameter isForced: Whether to leave out the nodes that are offline.
-    /// - Returns: See ``RecoverySteps``.
-    package func run(isForced: Bool) async throws -> [String] {
-        // Otherwise the holder of the old key could join and get the new one.
-        try await credentials.records.closeWindow()
-        // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
-        let all = await nodes()
-        let offline = all.filter { !$0.isAvailable }
-        guard offline.isEmpty || isForced else {
+    /// - Parameter isForced: Whether to leave out the nodes that are offline or not ready.
+    package func run(isForced: Bool) async throws -> AccessChangeAuthorityResponse {
+        let (records, store) = (credentials.records, cluster.store)
+        // This includes stopped nodes. Gossip lists removed ones until they are forgotten.
+        let all = await cluster.nodesIncludingUnseen().filter { $0.isSelf || !records.isRemoved($0.id) }
+        let others = all.filter { !$0.isSelf }
+        func requireAll(_ problems: [String]) throws {
+            guard !problems.isEmpty, !isForced else { return }
             throw StellarError(
                 .failedPrecondition,
-                "\(offline.map(\.standing).joined(separator: "; ")). A node that misses the new CA is cut off until an admin "
-                    + "adds it again. Start or remove it first, or run: \(Remedy("cluster", "rotate", "--force"))"
+                "\(problems.joined(separator: "; ")). A node that misses the new CA is cut off until an admin adds it again. "
+                    + "Start or remove it first, or run: \(Remedy("cluster", "rotate", "--force"))"
             )
         }
-        try await pauseBackups()
-        try await credentials.records.addNotice(ofReplacing: credentials.identity.authority)
+        try requireAll(others.filter { !$0.isAvailable }.map(\.standing))
+
+        // The old CA's key can sign any name, but a node's own key never leaves it.
+        let clients = await cluster.clients.restricted(to: records.isListed)
+        defer { Task { await clients.close() } }
+        let preparation = PeerNodeChangeAuthorityRequest.with { $0.step = .prepare }
+        try await apply(preparation)
+        let ready = await send(preparation, to: others.filter(\.isAvailable), with: clients)
+        try requireAll(ready.failures)
+        // A node that restarts late would otherwise pause the backups that have been set up since.
+        try await store.writeAndReplicate(Self.pausingBackups(in: store))
+
         let new = try CertificateAuthority.make(cluster: credentials.identity.own.cluster)
-        let included = all.filter(\.isAvailable)
-        func failure(_ reason: String, at step: Step) -> StellarError {
-            let retry = Remedy(arguments: ["cluster", "rotate"] + (isForced ? ["--force"] : []))
-            return StellarError(.unavailable, "\(reason); \(Self.state(afterFailing: step)). To try again: \(retry)")
+        let request = PeerNodeChangeAuthorityRequest.with {
+            ($0.step, $0.certificate, $0.key) = (.install, new.certificate, new.key)
         }
-        func perform(_ step: Step, among nodeKeys: [String] = []) async throws -> [String] {
-            let request = PeerNodeChangeAuthorityRequest.with {
-                ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
-                $0.nodeKeys = nodeKeys
+        return try await uninterrupted {
+            let installed = await send(request, to: ready.nodes, with: clients).nodes
+            let current = [cluster.own.id] + installed.map(\.id)
+            let steps = RecoverySteps(
+                store: store,
+                nodes: (current, others.map(\.id).filter { !current.contains($0) }),
+                logins: (records.logins + credentials.bearerTokens.credentials).map(\.name),
+                now: cluster.clock.unixSeconds
+            ).lines
+            // This node is last, so that its failure cuts off no other.
+            try await apply(request)
+            return .with { ($0.steps, $0.nodes, $0.certificate) = (steps, current, new.certificate) }
+        }
+    }
+
+    /// - Returns: The nodes that have confirmed the step, and the errors of the others.
+    private func send(
+        _ request: PeerNodeChangeAuthorityRequest,
+        to nodes: [NodeView],
+        with clients: NodeClients
+    ) async -> (nodes: [NodeView], failures: [String]) {
+        var outcome: (nodes: [NodeView], failures: [String]) = ([], [])
+        let results = await clients.call(nodes, limit: Self.limit) { try await $0.peerNode.changeAuthority(request) }
+        for (node, result) in results {
+            switch result {
+            case .success: outcome.nodes.append(node)
+            case .failure(let error): outcome.failures.append("\(node.id): \(error.message)")
             }
-            let shares = await cluster.everywhere(
-                included,
-                here: { try await apply(request) },
-                there: { try await $0.changeAuthority(request) }
-            )
-            if let reason = shares.firstFailure() { throw failure(reason, at: step) }
-            try await cluster.clock.sleep(for: Self.pause)
-            return shares.compactMap { try? $0.result?.get().nodeKey }
         }
-        func endLogins() async throws -> [String] {
-            await cluster.store.sync(with: included.filter { !$0.isSelf }.map(\.id))
-            try await credentials.records.closeWindow()
-            return try await credentials.endAllLogins()
-        }
-        // No node grants access from here on. An old login must end before any signs with the new CA, or it could renew itself.
-        let nodeKeys = try await perform(.accept)
-        var logins = try await endLogins()
-        _ = try await perform(.use, among: nodeKeys)
-        // Gossip carries writes of the store too, and an impostor could fetch its key until now.
-        try await gossipKeys.change(among: included)
-        if let late = await nodes().first(where: { node in node.isAvailable && !included.contains { $0.id == node.id } }
-        ) {
-            throw failure("\(late.id) appeared during the rotation", at: .use)
-        }
-        // An old login may have opened the window again, and an impostor node may have written a token.
-        logins += try await endLogins()
-        _ = try await perform(.finish)
-        return RecoverySteps(
-            store: cluster.store,
-            nodes: (included.map(\.id), offline.map(\.id)),
-            logins: logins,
-            now: cluster.clock.unixSeconds
-        ).lines
-    }
-
-    private static func state(afterFailing step: Step) -> String {
-        guard step != .accept else { return "this attempt replaced no certificates, and the old CA is still valid" }
-        let accepting = step == .use ? "the nodes still accept" : "some nodes may still accept"
-        return "\(accepting) the old CA, but all logins have ended, so use SSH or run sctl on a node"
-    }
-
-    private func pauseBackups() async throws {
-        var settings = cluster.store.backupSettings
-        settings?.predatesRotation = true
-        _ = try await cluster.store.write([
-            Tables.backupSettings.put(settings, at: .only), Tables.generatedBackupPassword.put(nil, at: .only),
-        ])
-    }
-
-    /// Returns the nodes that need the new CA. Removed nodes are skipped, although gossip lists them until they are
-    /// forgotten.
-    private func nodes() async -> [NodeView] {
-        await cluster.nodesIncludingUnseen().filter { $0.isSelf || !credentials.records.isRemoved($0.id) }
+        return outcome
     }
 
     /// Applies one step on this node.
-    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws -> PeerNodeChangeAuthorityResponse {
-        let (identity, new) = (
-            credentials.identity, CertificateAuthority(certificate: request.certificate, key: request.key)
-        )
-        guard !new.fingerprint.isEmpty else {
-            throw StellarError(.invalidArgument, "invalid certificate: expected PEM")
-        }
-        let old = try identity.authority
+    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
         switch request.step {
-        case .accept:
-            identity.rotationKeys = nil
-            // This key never leaves the node, so it needs no coordination. The last step closes connections, and could
-            // lose the result.
-            try await cluster.store.database.rotateKey()
-            try identity.change(
-                to: CertificateAuthority(certificate: old.certificate + new.certificate, key: old.key),
-                renews: false
-            )
-        case .use:
-            let both = CertificateAuthority(certificate: new.certificate + old.certificate, key: new.key)
-            identity.rotationKeys = Set(request.nodeKeys)
-            // The write also empties the cache of accepted nodes.
-            try await credentials.records.closeWindow()
-            narrowed.wake()
-            try identity.change(to: both, renews: true)
-        case .finish:
-            try identity.change(to: new, renews: false)
-            narrowed.wake()
+        case .prepare: try await cluster.store.database.rotateKey()
+        case .install:
+            try credentials.identity.saveNext(CertificateAuthority(certificate: request.certificate, key: request.key))
+            restart.wake()
         case .unknown, .UNRECOGNIZED: throw StellarError(.invalidArgument, "unknown CA rotation step")
         }
-        return .with { $0.nodeKey = identity.fingerprint }
     }
-}
 
-extension CertificateAuthority {
-    /// Whether the bundle contains both the old and the new CA certificate.
-    package var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
+    /// Installs the CA that an earlier run of the daemon has saved, if any. After a crash, it can be called again.
+    ///
+    /// Call it before the daemon opens a port: a thief could write to the store until the earlier run ended.
+    package static func finish(identity: NodeIdentity, store: any StoreBackend, keyring: KeyringFile) async throws {
+        try await identity.installNext { old, new in
+            let records = AccessRecords(store: store)
+            if old.fingerprint != new.fingerprint { try await records.addNotice(ofReplacing: old) }
+            try await records.endAllLogins()
+            try await records.closeWindow()
+            // Every node derives the same values, so none has to wait for another.
+            let generation = Tables.proxyGeneration.put(new.fingerprint.prefix(16).hexadecimal, at: .only)
+            try await store.write(pausingBackups(in: store) + [generation])
+            guard let key = GossipKey(Digest.sha256(Array("stellar gossip key\0\(new.key)".utf8))) else {
+                throw StellarError(.internalError, "cannot derive the gossip key")
+            }
+            try keyring.save(Keyring(key))
+        }
+    }
 
-    /// Throws during a rotation, in which the holder of the old key must not get anything from the new one.
-    func requireSettled() throws(StellarError) {
-        guard isInRotation else { return }
-        throw StellarError(
-            .unavailable,
-            "the cluster is rotating its CA; if the rotation failed, run it again: \(Remedy("cluster", "rotate"))"
-        )
+    /// The holder of the old keys knows the backups' password, and the next backup would contain the new keys.
+    private static func pausingBackups(in store: any StoreBackend) -> [StoreChange] {
+        var changes: [StoreChange] = []
+        if var settings = store.backupSettings, !settings.predatesRotation {
+            settings.predatesRotation = true
+            changes.append(Tables.backupSettings.put(settings, at: .only))
+        }
+        if store.contains(.only, in: Tables.generatedBackupPassword) {
+            changes.append(Tables.generatedBackupPassword.delete(.only))
+        }
+        return changes
     }
 }

@@ -58,7 +58,6 @@ package struct Credentials: Sendable {
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
         guard lifetime > .zero else { throw StellarError(.invalidArgument, "the lifetime must be greater than 0") }
         let (now, authority, key) = (WallClock.now(), try identity.authority, try KeyPair())
-        try authority.requireSettled()
         let expiry = now + lifetime.components.seconds
         var response = AccessGrantResponse()
         response.credential = .with {
@@ -83,12 +82,6 @@ package struct Credentials: Sendable {
     /// leniency that is meant only for nodes.
     package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
-            || isLeftOutOfRotation(certificate)
-    }
-
-    /// Whether a CA rotation is in progress in which the certificate's owner takes no part.
-    package func isLeftOutOfRotation(_ certificate: RPCPeerCertificate) -> Bool {
-        identity.rotationKeys?.contains(certificate.keyFingerprint) == false
     }
 
     /// Revokes all certificates and tokens of a login, and the tokens that it created.
@@ -102,18 +95,6 @@ package struct Credentials: Sendable {
             throw StellarError(.notFound, "no login named \(name); see: \(Remedy("access", "list"))")
         }
         for credential in found { try await records.revoke(credential) }
-    }
-
-    /// Ends all logins and tokens on the nodes that are up. Calls in progress continue.
-    ///
-    /// - Returns: The names of the logins.
-    func endAllLogins() async throws -> [String] {
-        let logins = records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
-        let names = (logins + bearerTokens.credentials).map(\.name)
-        try await bearerTokens.revoke { _ in true }
-        for token in records.allTokens() { try await records.setToken(token.id, nil) }
-        try await records.unlist(logins)
-        return names
     }
 
     /// Revokes the certificates of a node.

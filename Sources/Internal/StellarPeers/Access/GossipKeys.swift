@@ -78,10 +78,7 @@ package struct GossipKeys: Sendable {
     ///
     /// - Parameter removed: A node that must not get the new key.
     package func change(without removed: String? = nil) async throws {
-        try await change(among: cluster.nodes().filter { $0.id != removed })
-    }
-
-    func change(among nodes: [NodeView]) async throws {
+        let nodes = await cluster.nodes().filter { $0.id != removed }
         var random = RandomSource.system
         let new = GossipKey(using: &random)
         for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }

@@ -1,6 +1,7 @@
 import Glibc
 package import Logging
 package import StellarAPI
+import StellarCore
 package import StellarGossip
 import StellarPlatform
 package import StellarRPC
@@ -25,7 +26,6 @@ package struct NodeIdentity: Sendable {
     /// Also locks the files, so that a renewal never signs with a CA that is being replaced.
     private final class Current: Sendable {
         let expiry: Mutex<Int64>
-        let rotationKeys = Mutex<Set<String>?>(nil)
 
         init(expiry: Int64) { self.expiry = Mutex(expiry) }
     }
@@ -60,7 +60,7 @@ package struct NodeIdentity: Sendable {
         return text
     }
 
-    /// The cluster's CA. It is read on every access, because it can change while the daemon runs.
+    /// The cluster's CA. It is read on every access, because a restore or a rotation replaces the file.
     package var authority: CertificateAuthority {
         get throws {
             guard
@@ -73,12 +73,6 @@ package struct NodeIdentity: Sendable {
             }
             return authority
         }
-    }
-
-    /// The ``fingerprint``s of the only nodes that are served while the CA is replaced; otherwise nil.
-    package var rotationKeys: Set<String>? {
-        get { current.rotationKeys.withLock { $0 } }
-        nonmutating set { current.rotationKeys.withLock { $0 = newValue } }
     }
 
     /// The expiry time of the node's certificate, in seconds since 1970.
@@ -97,33 +91,52 @@ package struct NodeIdentity: Sendable {
         }
     }
 
-    /// Replaces the CA. Servers and clients reload the files when they connect (``RPCTLSConfiguration``).
-    ///
-    /// - Parameter renews: Whether to also issue a new certificate for this node.
-    package func change(to authority: CertificateAuthority, renews: Bool) throws {
-        try current.expiry.withLock { expiry in
-            // Both CAs are accepted at this point, so the certificate can be written first.
-            if renews { expiry = try renew(by: authority, now: clock.now) }
-            try Disk.replace(
-                "\(directory)/\(NodeCertificate.authorityFile)",
-                with: authority.file,
-                mode: 0o600,
-                isDurable: true
-            )
+    /// The file with the CA that this node installs at its next start.
+    private var nextAuthorityPath: String { "\(directory)/next-authority.pem" }
+
+    /// Saves the CA for ``installNext(preparing:)``. Throws if there already is one.
+    func saveNext(_ authority: CertificateAuthority) throws {
+        // A CA that cannot sign would keep the daemon from starting.
+        guard let saved = CertificateAuthority(file: authority.file),
+            (try? saved.issue(own, publicKey: keyPair.publicKey, expiry: expiry)) != nil
+        else { throw StellarError(.invalidArgument, "invalid CA: expected a certificate and its key, in PEM format") }
+        try current.expiry.withLock { _ in
+            guard access(nextAuthorityPath, F_OK) != 0 else {
+                throw StellarError(.aborted, "\(own.name) is restarting for another rotation of the CA")
+            }
+            try Disk.replace(nextAuthorityPath, with: authority.file, mode: 0o600, isDurable: true)
         }
     }
 
-    /// Makes this node a member of a cluster that is being restored. The daemon must restart afterwards.
+    /// Replaces the CA with the saved one. Does nothing if there is none.
+    ///
+    /// - Parameter prepare: Runs first, and again if the installation is interrupted.
+    func installNext(
+        preparing prepare: (_ old: CertificateAuthority, _ new: CertificateAuthority) async throws -> Void
+    ) async throws {
+        guard access(nextAuthorityPath, F_OK) == 0 else { return }
+        guard let next = ProcFile.read(nextAuthorityPath).flatMap(CertificateAuthority.init(file:)) else {
+            throw StartError("cannot read the cluster's new CA from \(nextAuthorityPath)", status: .badConfiguration)
+        }
+        try await prepare(authority, next)
+        try adopt(next, of: own.cluster)
+        guard unlink(nextAuthorityPath) == 0 else { throw Disk.failure("delete", nextAuthorityPath) }
+    }
+
+    /// Replaces the CA, and issues a new certificate for this node. If `cluster` is another id, as in a restore, the daemon
+    /// must restart afterwards.
     package func adopt(_ authority: CertificateAuthority, of cluster: String) throws {
-        try current.expiry.withLock { _ in
+        try current.expiry.withLock { expiry in
+            let end = clock.now.expiry
             let member = AccessIdentity(cluster: cluster, role: .node, name: own.name)
-            let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: clock.now.expiry)
+            let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: end)
             // The certificate has the cluster's id, and is written last so that the id shows that both files are there.
             for (name, text) in [
                 (NodeCertificate.authorityFile, authority.file), (NodeCertificate.certificateFile, certificate),
             ] {
                 try Disk.replace("\(directory)/\(name)", with: text, mode: 0o600, isDurable: true)
             }
+            expiry = end
         }
     }
 

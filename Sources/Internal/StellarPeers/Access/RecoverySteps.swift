@@ -31,15 +31,16 @@ struct RecoverySteps {
         )
         return [
             step(nodes.current) {
-                "Check the nodes that have the new keys: \($0). The old keys gave root access to each. If you do not know "
-                    + "one, or it was tampered with: \(remove)"
+                "Check the nodes that have the new keys: \($0). The old keys gave root access to each. Log in to each, and "
+                    + "check that \(Remedy("node", "list")) shows the others there. If you do not know a node, or it was "
+                    + "tampered with or is cut off: \(remove)"
             },
             step(changedApps) {
                 "Check the apps that changed in the last 30 days: \($0). See: \(Remedy("history", "APP"))"
             },
             "Look for commands, DNS records and alert receivers that are not yours: \(Remedy("events", "--all-apps"))",
             step(nodes.offline) {
-                "These nodes were offline, and stay cut off with their apps and data: \($0). The old keys still open them, so "
+                "These nodes were offline or did not answer, and stay cut off with their apps and data: \($0). The old keys still open them, so "
                     + "check each one, and then run: \(Remedy("node", "add", "USER@HOST"))"
             },
             step(logins) {

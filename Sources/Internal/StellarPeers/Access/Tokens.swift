@@ -22,7 +22,6 @@ package struct Tokens: Sendable {
         guard request.uses <= Self.maximumUses else {
             throw StellarError(.invalidArgument, "a token can have at most \(Self.maximumUses) uses")
         }
-        try identity.authority.requireSettled()
         let made = JoinToken(authority: try identity.authority)
         let token = AccessToken.with {
             ($0.id, $0.uses, $0.createdBy) = (made.id, max(1, request.uses), caller)

@@ -56,10 +56,19 @@ package actor NodeClients {
     /// Returns a separate pool that, once a node has been removed, accepts only the keys of listed nodes. A removed node
     /// still has the CA key, so it can sign a certificate with any name.
     package func restrictedToListedNodes(in records: AccessRecords) -> NodeClients {
+        restricted { !records.refuses($0, $1) }
+    }
+
+    /// Returns a separate pool that connects only to servers whose certificate passes a test.
+    func restricted(to accepts: @escaping @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool) -> NodeClients {
         NodeClients(
             tls: tls,
             isRemoved: isRemoved,
-            isRevoked: { records.refuses(nodeKey: $0.keyFingerprint) },
+            isRevoked: { certificate in
+                // A forged certificate can have several names.
+                let owners = certificate.uris.compactMap(AccessIdentity.init)
+                return owners.isEmpty || !owners.allSatisfy { accepts($0, certificate) }
+            },
             clock: clock,
             logger: logger
         )

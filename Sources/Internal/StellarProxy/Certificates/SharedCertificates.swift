@@ -178,12 +178,6 @@ package actor SharedCertificates {
         return true
     }
 
-    /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
-    package static func replaceAuthority(in store: any StoreBackend) async throws {
-        var random = RandomSource.system
-        try await store.write([Tables.proxyGeneration.put(random.bytes(16).hexadecimal, at: .only)])
-    }
-
     /// - Returns: whether this node had a CA of an earlier generation.
     private func discardReplacedAuthority() throws -> Bool {
         guard let newest = store.get(.only, from: Tables.proxyGeneration), newest != generation else { return false }

@@ -5,7 +5,7 @@ internal import StellarPlatform
 ///
 /// All certificates are valid from 1970, so a host with a slow clock never rejects one as not yet valid.
 package struct CertificateAuthority: Sendable, Hashable {
-    /// The CA certificate in PEM format. During a CA rotation it also contains the other trusted CA's certificate.
+    /// The CA certificate in PEM format.
     package var certificate: String
     /// The private key in PEM format.
     package var key: String
@@ -14,7 +14,7 @@ package struct CertificateAuthority: Sendable, Hashable {
         (self.certificate, self.key) = (certificate, key)
     }
 
-    /// Parses a file that holds both the certificates and the key. A single file keeps them consistent.
+    /// Parses a file that holds both the certificate and the key. A single file keeps them consistent.
     package init?(file text: String) {
         guard let start = text.firstRange(of: "-----BEGIN PRIVATE KEY-----")?.lowerBound else { return nil }
         self.init(certificate: String(text[..<start]), key: String(text[start...]))

@@ -96,29 +96,9 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// Reloads the certificate files immediately. Otherwise, changed files are reloaded when a client connects.
-    ///
-    /// - Returns: `false` if the server does not use TLS.
-    /// - Throws: ``RPCTLSError`` if a file cannot be used. The previous certificates remain in use.
-    public func reloadCertificates() throws(RPCTLSError) -> Bool {
-        guard let tls = state.withLock({ $0.tls }) else { return false }
-        try tls.reload()
-        return true
-    }
-
     /// Immediately closes every connection whose caller matches `isRefused`, ending its calls.
     public func closeConnections(where isRefused: @escaping @Sendable (Caller) -> Bool) {
         for connection in shared.connections { connection.send(.closeIf(isRefused)) }
-    }
-
-    /// Calls `wait`, and then closes the matching connections that were already open before it.
-    package func closeConnections(
-        after wait: @Sendable () async throws -> Void,
-        where isRefused: @escaping @Sendable (Caller) -> Bool
-    ) async rethrows {
-        let connections = shared.connections
-        try await wait()
-        for connection in connections { connection.send(.closeIf(isRefused)) }
     }
 
     /// Stops listening, sends GOAWAY, waits up to `grace` for open calls and then cancels them.

@@ -77,14 +77,6 @@ package final class TLSContextSource: Sendable {
         }
     }
 
-    /// Reads the files again. If one cannot be used, the previous ones stay in use.
-    package func reload() throws(RPCTLSError) {
-        try state.withLock { state throws(RPCTLSError) in
-            state.stamps = []
-            _ = try Self.refresh(&state, role)
-        }
-    }
-
     /// Reads the files again if a stamp changed. Keeps the new stamps even if a file cannot be used, so that the log
     /// reports each change once and not every second.
     ///

@@ -210,7 +210,7 @@ package enum Tables {
         prefix: "files/",
         codec: .bytes
     )
-    /// A random value that changes whenever the CA for private host names is replaced.
+    /// Changes whenever the cluster's CA is replaced. The proxies then discard their CA for private host names.
     package static let proxyGeneration = Table<SingleKey, String>(
         bucket: StoreBucket.proxy,
         prefix: "authority-generation",
@@ -299,7 +299,7 @@ package enum Tables {
     package static let admissionWindow: Table<String, AccessWindow> = accessTable("window/", codec: .json)
     /// The tokens with which new hosts join the cluster, by token id.
     package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
-    /// The notice of each CA whose rotation has begun, by its fingerprint.
+    /// The notice of each CA that was replaced, by its fingerprint.
     package static let replacedAuthorities: Table<String, AccessReplacedAuthority> = accessTable(
         "replaced-ca/",
         codec: .json
