@@ -142,7 +142,14 @@ extension BackupContext {
         let untested = await cluster.nodes().filter { !$0.isAvailable }.map {
             "not tested from \($0.id): \($0.standing)"
         }
-        return .with { ($0.password, $0.warnings) = (settings.location.password, untested + skipped) }
+        var warnings = untested + skipped
+        if current?.predatesRotation == true, current?.location.password == settings.location.password {
+            warnings.append(
+                "removed nodes know this password, and the next backup has the new keys. If a node was stolen, choose "
+                    + "a new location now: \(Remedy("backups", "setup", "URL"))"
+            )
+        }
+        return .with { ($0.password, $0.warnings) = (settings.location.password, warnings) }
     }
 
     /// Creates the repository if necessary, tests it, and returns the backups that it has.

@@ -1,5 +1,6 @@
 package import StellarCore
 import StellarPlatform
+import StellarRPC
 import SystemPackage
 
 /// A saved connection to a cluster: a file in `~/.config/stellar/contexts` that holds a login or an address.
@@ -98,10 +99,10 @@ package struct SavedContext: Sendable {
         try remember(addresses)
     }
 
-    /// Lets the next connection learn the CA, after this machine has had it replaced.
-    package func forgetAuthority() throws(StellarError) {
+    /// Trusts the CA with this certificate, after this machine has had the old one replaced.
+    package func pinAuthority(_ certificate: String) throws(StellarError) {
         var addresses = learned
-        addresses.authority = ""
+        addresses.authority = CertificateAuthority(announced: certificate).certificate
         try remember(addresses)
     }
 

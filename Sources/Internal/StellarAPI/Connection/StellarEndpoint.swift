@@ -38,7 +38,7 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
     /// Whether the cluster is known to have no other node to ask.
     private(set) var hasOneNode = false
     /// Whether the user asked for this particular node.
-    private(set) var isChosenNode = true
+    package private(set) var isChosenNode = true
     /// The name of this machine's node, if ``tls`` has that node's certificate.
     private(set) var localNode: String?
 

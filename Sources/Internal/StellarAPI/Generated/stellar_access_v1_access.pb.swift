@@ -107,6 +107,9 @@ public nonisolated struct AccessChangeAuthorityResponse: Sendable {
   /// The new CA's certificate, in PEM format.
   public var certificate: String = String()
 
+  /// The errors of the nodes that were ready for the new CA, but did not confirm it.
+  public var failures: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -897,7 +900,7 @@ nonisolated extension AccessChangeAuthorityRequest: SwiftProtobuf.Message, Swift
 
 nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ChangeAuthorityResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}nodes\0\u{1}certificate\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}nodes\0\u{1}certificate\0\u{1}failures\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -908,6 +911,7 @@ nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, Swif
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.steps) }()
       case 2: try { try decoder.decodeRepeatedStringField(value: &self.nodes) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.failures) }()
       default: break
       }
     }
@@ -923,6 +927,9 @@ nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, Swif
     if !self.certificate.isEmpty {
       try visitor.visitSingularStringField(value: self.certificate, fieldNumber: 3)
     }
+    if !self.failures.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.failures, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -930,6 +937,7 @@ nonisolated extension AccessChangeAuthorityResponse: SwiftProtobuf.Message, Swif
     if lhs.steps != rhs.steps {return false}
     if lhs.nodes != rhs.nodes {return false}
     if lhs.certificate != rhs.certificate {return false}
+    if lhs.failures != rhs.failures {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -32,7 +32,9 @@ struct ClusterRotate: Verb {
             try await withClient { try await $0.access.changeGossipKey() }
             return report("", "rotated", "the cluster has a new gossip key")
         }
-        try await rotateAuthority(isForced: force) { report("", "rotated", Self.summary) }
+        try await rotateAuthority(isForced: force, in: globals.endpoint().contextName.map(SavedContext.named)) {
+            report("", "rotated", Self.summary)
+        }
     }
 }
 
@@ -40,19 +42,25 @@ extension Verb {
     /// Replaces the cluster's CA, and says what is left to do.
     ///
     /// - Parameter announce: Reports the success.
-    func rotateAuthority(isForced: Bool, announce: () -> Void) async throws {
-        let context = try globals.endpoint().contextName
-        let (steps, missing) = try await withClient(limit: nil) { client in
-            // This call verifies the node. After it, even a rotation that fails may have changed the CA.
-            _ = try await client.access.status()
-            defer { try? context.map(SavedContext.named)?.forgetAuthority() }
+    func rotateAuthority(isForced: Bool, in context: SavedContext?, announce: () -> Void) async throws {
+        let (failures, missing) = try await withClient(limit: nil) { client in
             let rotation = try await client.access.changeAuthority(.with { $0.force = isForced })
+            if context?.isLogin == false { try? context?.pinAuthority(rotation.certificate) }
+            console.note("If the old keys were stolen, do the following in this order, once this command has ended:")
+            for (index, step) in rotation.steps.enumerated() { console.note("\(index + 1). \(step)".singleLine) }
             console.note("Restarting the daemons, while containers keep running")
-            return (rotation.steps, await client.waitForRestarts(after: rotation))
+            return (rotation.failures, await client.waitForRestarts(after: rotation))
         }
         announce()
-        console.note("If the old keys were stolen, do the following in this order:")
-        for (index, step) in steps.enumerated() { console.note("\(index + 1). \(step)".singleLine) }
+        guard failures.isEmpty else {
+            throw Failure(
+                "these nodes did not confirm the new CA, and may still accept the old keys: \(failures.joined(separator: "; "))",
+                status: .unavailable,
+                notes: [
+                    "If \(Remedy("node", "list")) does not show such a node as up, run: \(Remedy("node", "add", "USER@HOST"))"
+                ]
+            )
+        }
         guard !missing.isEmpty else { return }
         throw Failure(
             "these nodes have the new CA, but are not back yet: \(missing.joined(separator: ", "))",

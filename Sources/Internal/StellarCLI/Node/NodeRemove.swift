@@ -74,6 +74,10 @@ struct NodeRemove: Verb {
         let node = try argument.name
         if uninstall, node.contains("@") { return try uninstallFormerNode(at: node) }
         let context = uninstall ? try globals.managedContext() : try? globals.managedContext()
+        if gone, rotate, try !globals.endpoint().isChosenNode {
+            try await trustingAnotherNode(than: node, in: context).remove(node, on: nil, from: context)
+            return report(node, "removed")
+        }
         var host = gone ? nil : try await connect(to: node, in: context)
         let facts = try host?.facts()
         // After an interrupted removal of the last node, no daemon is left to ask.
@@ -226,6 +230,31 @@ struct NodeRemove: Verb {
         )
     }
 
+    /// Returns this command, set up to contact only another node than `node`. With the CA's key, a stolen node could pose as any
+    /// other and fake a success, so only an SSH host key or an address that the user has chosen tells them apart.
+    private func trustingAnotherNode(than node: String, in context: SavedContext?) async throws -> Self {
+        let suspect = context?.nodes[node]
+        for (_, host) in (context?.ownNodes ?? [:]).sorted(by: { $0.key < $1.key }) where host != suspect {
+            guard context?.isLogin == false else { break }
+            var command = self
+            (command.globals.context, command.globals.addr) = (nil, host.description)
+            guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
+                seen.first?.id != node
+            else { continue }
+            return command
+        }
+        let options = ["--gone"] + (force ? ["--force"] : []) + ["--rotate", node]
+        let address = context?.isLogin == false ? "ssh://USER@HOST" : "ADDRESS"
+        throw Failure(
+            "if \(node) was stolen, it can pose as any other node; nothing was changed",
+            status: .conflict,
+            notes: [
+                "Choose a node that you trust: \(Remedy(arguments: ["--addr", address, "node", "remove"] + options))",
+                "Or run the command on such a node.",
+            ]
+        )
+    }
+
     /// The name of this machine's node, if sctl uses that node's certificate.
     private func localNode() async throws -> String? {
         try await withCluster { client in
@@ -243,22 +272,31 @@ struct NodeRemove: Verb {
         options.movesApps = moveApps
         // Without SSH, its daemon may still be running, and must not receive this machine's commands.
         let stale = host == nil ? context : nil
-        let result = try await console.showingProgress { [console] show in
-            try await withCluster { client in
-                try await client.removeNode(
-                    node,
-                    options: options,
-                    progress: { event in
-                        await show(event)
-                        do { if event == .removed { try stale?.forget(node: node) } } catch { console.warn("\(error)") }
-                    },
-                    stop: host.map { host in { try stop(host) } }
-                )
+        let result: NodeRemovalResult
+        do {
+            result = try await console.showingProgress { [console] show in
+                try await withCluster { client in
+                    try await client.removeNode(
+                        node,
+                        options: options,
+                        progress: { event in
+                            await show(event)
+                            do { if event == .removed { try stale?.forget(node: node) } } catch {
+                                console.warn("\(error)")
+                            }
+                        },
+                        stop: host.map { host in { try stop(host) } }
+                    )
+                }
             }
+        } catch  where rotate {
+            let again = Remedy(arguments: ["cluster", "rotate"] + (force ? ["--force"] : []))
+            console.warn("this command has not replaced the CA. If \(node) is no longer a member, run: \(again)")
+            throw error
         }
         // A rotation ends this login, so it comes last. An app that cannot move must not prevent it.
         if rotate || result.didRevokeKey && confirmRotation(after: node) {
-            try await rotateAuthority(isForced: force) { console.note(ClusterRotate.summary) }
+            try await rotateAuthority(isForced: force, in: context) { console.note(ClusterRotate.summary) }
         }
         if let error = result.followUpError { throw error }
     }

@@ -94,7 +94,11 @@ struct AccessService: Sendable {
                 try await parts.gossipKeys.change()
             },
             .unary(StellarMethods.Access.changeAuthority) { (request: AccessChangeAuthorityRequest, _) in
-                try await rotation.run(isForced: request.force)
+                // Another rotation on this side would split the cluster for good. The notice can be forged, so it can be ignored.
+                if !request.force, let problem = parts.gossipKeys.problems.first {
+                    throw StellarError(.failedPrecondition, problem)
+                }
+                return try await rotation.run(isForced: request.force)
             },
         ]
     }

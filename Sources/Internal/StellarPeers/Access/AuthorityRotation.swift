@@ -61,7 +61,7 @@ package struct AuthorityRotation: Sendable {
             ($0.step, $0.certificate, $0.key) = (.install, new.certificate, new.key)
         }
         return try await uninterrupted {
-            let installed = await send(request, to: ready.nodes, with: clients).nodes
+            let (installed, failures) = await send(request, to: ready.nodes, with: clients)
             let current = [cluster.own.id] + installed.map(\.id)
             let steps = RecoverySteps(
                 store: store,
@@ -71,7 +71,9 @@ package struct AuthorityRotation: Sendable {
             ).lines
             // This node is last, so that its failure cuts off no other.
             try await apply(request)
-            return .with { ($0.steps, $0.nodes, $0.certificate) = (steps, current, new.certificate) }
+            return .with {
+                ($0.steps, $0.nodes, $0.certificate, $0.failures) = (steps, current, new.certificate, failures)
+            }
         }
     }
 
