@@ -75,7 +75,28 @@ struct BackupCatalogTests {
             return backup
         }
         #expect(BackupRetention().kept(of: backups, now: night) == ["0", "16", "17", "18", "19", "20"])
-        #expect(BackupRetention().kept(of: backups, now: night + 31 * day) == ["0", "20"])
+        #expect(keptAMonthLater(of: backups) == ["0", "20"])
+    }
+
+    /// Adds a partial backup of the cluster on each of 30 days, and returns which of the given ones are kept after those.
+    private func keptAMonthLater(of backups: [BackupCatalog.Backup], needed: Set<String> = []) -> Set<String> {
+        let later = (1...30).map {
+            BackupCatalog.Backup(id: "day \($0)", time: night + $0 * day, series: 1, isComplete: false, apps: [])
+        }
+        let kept = BackupRetention().kept(of: backups + later, now: night + 31 * day, needed: needed)
+        return kept.intersection(backups.map(\.id))
+    }
+
+    @Test func theBackupsBeforeRestoresAreAllKeptForAMonthAndDisplaceNothing() {
+        let backups = (1...12).map { (number: Int) in
+            var backup = BackupCatalog.Backup(id: "\(number)", time: night, series: 1, isComplete: false, apps: ["a"])
+            (backup.scope, backup.beforeRestore) = ("a", number > 5 ? "a" : nil)
+            return backup
+        }
+        #expect(BackupRetention().kept(of: backups, now: night).count == 12)
+        // The clock has jumped.
+        #expect(BackupRetention().kept(of: backups, now: night + 400 * day).count == 12)
+        #expect(keptAMonthLater(of: backups) == [])
     }
 
     @Test func theBackupThatARollbackNeedsIsKept() {
@@ -86,7 +107,7 @@ struct BackupCatalogTests {
         }
         let needed: Set = ["2", "deleted"]
         #expect(BackupRetention().kept(of: backups, now: night, needed: needed) == ["2", "5", "6", "7", "8", "9"])
-        #expect(BackupRetention().kept(of: backups, now: night + 31 * day, needed: needed) == ["2"])
+        #expect(keptAMonthLater(of: backups, needed: needed) == ["2"])
     }
 
     @Test func backupsFromAWrongClockDoNotDisplaceLaterOnes() throws {

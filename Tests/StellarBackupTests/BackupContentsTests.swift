@@ -84,7 +84,8 @@ struct BackupContentsTests {
         backups[3].volumes = [data: 1]
         let retention = BackupRetention(counts: ["last": 1])
         #expect(retention.kept(of: backups, now: 13 * day) == ["n3", "n4", "n6", "n9", "n10", "n11", "n12", "n13"])
-        #expect(retention.kept(of: backups, now: 99 * day) == ["n3", "n4", "n6", "n13"])
+        let later = (70...99).map { backup(on: $0, isComplete: false) }
+        #expect(retention.kept(of: backups + later, now: 99 * day) == ["n3", "n4", "n13", "n99"])
         #expect(BackupRetention(counts: ["daily": 2]).kept(of: Array(backups[..<3]), now: 0) == ["n2", "n3"])
     }
 }

@@ -274,16 +274,12 @@ struct RolloutStatusKeyTests {
             try await store.write([
                 Tables.apps.put(deploying, at: "shop"), Tables.confirmed.put(shop(4), at: "shop"),
                 Tables.rollouts.put(shop(5), at: otherRevision),
-                Tables.restorePoints.put(
-                    RestorePoint(app: "shop", id: 1, definition: shop(6), now: 0),
-                    at: NestedKey("shop", "1")
-                ),
                 Tables.apps.put(shop(7), at: "shop2"),
                 Tables.rollouts.put(shop(8), at: RolloutStatusKey(app: "shop2", revision: write(1), rank: .reported)),
             ])
-            #expect(versions() == [1, 2, 3, 4, 5, 6])
+            #expect(versions() == [1, 2, 3, 4, 5])
             try await store.write([Tables.confirmed.delete("shop"), Tables.rollouts.delete(otherRevision)])
-            #expect(versions() == [1, 2, 3, 6])
+            #expect(versions() == [1, 2, 3])
             // Nothing may be collected if a record is unreadable.
             try await store.write([StoreChange(Tables.rollouts.storeKey(otherRevision), Array("{}".utf8))])
             #expect(versions() == nil)

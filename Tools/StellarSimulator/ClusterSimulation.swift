@@ -254,7 +254,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     }
 
     /// Moves all clocks forward, without firing any timers.
-    func pass(days: Int64) { passed += days * 24 * 3600 }
+    func pass(days: Int64 = 0, hours: Int64 = 0) { passed += (days * 24 + hours) * 3600 }
 
     /// Moves all clocks forward by 80 days, so that running nodes purge old tombstones and forget failed nodes.
     func passMonths() {

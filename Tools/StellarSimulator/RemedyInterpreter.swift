@@ -131,7 +131,7 @@ final class RemedyInterpreter: Sendable {
         try await backups.planRestore(request) { event in if event.hasPlan { planned.withLock { $0 = event.plan } } }
         let plan = planned.withLock { $0 }
         (plan.changes + plan.warnings).forEach(show)
-        if !request.undo, plan.irreversible.isEmpty, plan.undoNeedsNodes.isEmpty {
+        if !request.undo, plan.backsUpFirst {
             show("To undo it: \(Remedy("backups", "restore", project.name, "--undo"))")
         }
         outcome.withLock { $0.wasAsked = plan.discardsWrites }

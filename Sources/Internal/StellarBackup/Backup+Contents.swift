@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarState
 import SwiftProtobuf
 
 /// The lists of what a backup has and lacks, as tags of its manifest. Tags appear on restic's command line, so they never quote
@@ -28,6 +29,7 @@ extension BackupCatalog.Backup {
         }
         tags.append("edition=\(edition)")
         if let scope { tags.append("scope=\(scope)") }
+        if let beforeRestore { tags.append("before-restore=\(beforeRestore)") }
         return tags.map(Self.escaped)
     }
 
@@ -55,6 +57,26 @@ extension BackupCatalog.Backup {
         omitted = texts("omitted")
         edition = texts("edition").first.flatMap { Int($0) } ?? 0
         scope = texts("scope").first
+        beforeRestore = texts("before-restore").first
+    }
+
+    /// Lists the parts of a manifest.
+    mutating func setContents(to manifest: BackupManifest) {
+        var all = manifest.images.map { (snapshot: $0.snapshot, size: $0.size) }
+        for saved in manifest.volumes {
+            all.append((saved.snapshot, saved.size))
+            volumes[saved.status.volume] = saved.size
+        }
+        for saved in manifest.dumps + manifest.spareDumps {
+            all.append((saved.snapshot, saved.size))
+            dumps[saved.replica] = saved.size
+        }
+        for saved in manifest.hostPaths {
+            all.append((saved.snapshot, saved.size))
+            hostPaths[saved.source] = saved.size
+        }
+        parts = Set(all.map { BackupCatalog.shortID(of: $0.snapshot) })
+        size = all.reduce(0) { $0 &+ $1.size }
     }
 
     /// The volumes, dumps and host paths.
@@ -78,6 +100,7 @@ extension BackupCatalog.Backup {
         info.missing = missing
         info.omitted = omitted
         info.scope = scope ?? ""
+        info.beforeRestore = beforeRestore ?? ""
         return info
     }
 }

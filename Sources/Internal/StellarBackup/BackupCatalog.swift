@@ -38,7 +38,8 @@ struct BackupCatalog: Sendable {
         var edition = 0
         /// The app, if only one app was backed up. Such a backup is never complete.
         var scope: String?
-
+        /// The app or volume whose restore this backup preceded. Its data may be damaged, so only its id selects it.
+        var beforeRestore: String?
     }
 
     /// The format of the backups that this version makes. The manifests of versions before 0.6 state none.

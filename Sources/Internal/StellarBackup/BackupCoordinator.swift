@@ -33,10 +33,6 @@ package final class BackupCoordinator: Sendable {
     /// Each day, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
     private static let waitingForDeletion = "Waiting for the deletion of old backups to end"
-    private static let pausedByRotation = """
-        backups are paused after the key rotation, because removed nodes still know the backup password. Run \
-        'sctl backups setup URL' with a new location to get a new password, or with the current one to keep both
-        """
 
     package let context: BackupContext
     package let retirement: RetirementWatch
@@ -128,7 +124,7 @@ package final class BackupCoordinator: Sendable {
         response.warnings =
             times.map { "the attempt at \(WallClock.rfc3339($1)) failed: \($0)" }.sorted() + context.notCovered
         if settings.isOff { response.warnings.append("nightly backups are off (see: \(Remedy("backups", "setup")))") }
-        if settings.predatesRotation { response.warnings.append(Self.pausedByRotation) }
+        if settings.predatesRotation { response.warnings.append(BackupContext.pausedByRotation) }
         return response
     }
 
@@ -138,8 +134,9 @@ package final class BackupCoordinator: Sendable {
         by requester: Requester,
         report: @escaping BackupReporter
     ) async throws {
-        let restore = try await context.session(at: context.settings().location, for: requester, report: report)
-            .prepare(request)
+        let session = try context.session(at: context.settings().location, for: requester, report: report)
+        guard !request.images else { return try await session.restoreImages(request, isDryRun: true) }
+        let restore = try await session.prepare(request, isDryRun: true)
         guard let backup = restore.backup, let manifest = restore.manifest else { return }
         let chosen = ChosenBackup(backup: backup, manifest: manifest)
         lastPlan.withLock { $0 = Plan(name: request.name, expiry: now + Plan.lifetime, chosen: chosen) }
@@ -154,6 +151,7 @@ package final class BackupCoordinator: Sendable {
             let plan = lastPlan.withLock { $0.take() }
             let isPlanned = plan.map { $0.name == request.name && $0.chosen.backup.id == request.at && now < $0.expiry }
             let session = try context.session(at: context.settings().location, for: requester, report: report)
+            guard !request.images else { return try await session.restoreImages(request, isDryRun: false) }
             let restore = try await session.prepare(request, planned: isPlanned == true ? plan?.chosen : nil)
             try await restore.run()
             if let backup = restore.backup { report(.with { $0.backup = backup.info }) }
@@ -176,7 +174,7 @@ package final class BackupCoordinator: Sendable {
         try await interruptibly(report) { [self] in
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
-            try checkNoRotation(since: settings)
+            try context.checkNoRotation(since: settings)
             let failed = store.backupOutcome(.start).flatMap {
                 $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
             }
@@ -245,7 +243,7 @@ package final class BackupCoordinator: Sendable {
             after: catalog,
             restoring: restoringApps
         )
-        try checkNoRotation(since: settings)
+        try context.checkNoRotation(since: settings)
         let backup = try await run.run()
         await context.recordVolumes(of: backup, dumps: run.dumps, at: settings.location, after: catalog)
         if run.isOutdated, mayRepeat {
@@ -257,16 +255,6 @@ package final class BackupCoordinator: Sendable {
             throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
         }
         return backup
-    }
-
-    /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.
-    private func checkNoRotation(since initial: BackupSettings) throws {
-        let current = try context.settings()
-        guard !current.predatesRotation else { throw StellarError(.failedPrecondition, Self.pausedByRotation) }
-        // A setup on another node may have ended the pause already.
-        guard current.location.password == initial.location.password else {
-            throw StellarError(.aborted, "the backup password changed during the backup; try again")
-        }
     }
 
     /// Prepares to write to the repository, and returns its backups.
@@ -376,17 +364,7 @@ package final class BackupCoordinator: Sendable {
     ) async throws -> Result {
         let target = request.newName.nonEmpty ?? request.name
         let app = (VolumeID(target) ?? VolumeID(request.name))?.app ?? target
-        let isRepeat = !request.undo && appWork.withLock { $0[app] } == .restore
-        return try await working(.restore, on: app, report: report) {
-            // The user saw a plan from before that restore had finished, and would lose its undo.
-            guard !isRepeat || context.reconciler.cache.restorePoint(of: app, now: now)?.stage != .finished else {
-                throw StellarError(
-                    .aborted,
-                    "another restore of \(app) has just succeeded, so this one changed nothing"
-                )
-            }
-            return try await body()
-        }
+        return try await working(.restore, on: app, report: report, body)
     }
 
     private func working<Result>(
@@ -427,6 +405,23 @@ package final class BackupCoordinator: Sendable {
                 try Task.checkCancellation()
                 throw StellarError(.aborted, "interrupted by a restore or a setup; try again when that has finished")
             }
+        }
+    }
+}
+
+extension BackupContext {
+    fileprivate static let pausedByRotation = """
+        backups are paused after the key rotation, because removed nodes still know the backup password. Run \
+        'sctl backups setup URL' with a new location to get a new password, or with the current one to keep both
+        """
+
+    /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.
+    func checkNoRotation(since initial: BackupSettings) throws {
+        let current = try settings()
+        guard !current.predatesRotation else { throw StellarError(.failedPrecondition, Self.pausedByRotation) }
+        // A setup on another node may have ended the pause already.
+        guard current.location.password == initial.location.password else {
+            throw StellarError(.aborted, "the backup password changed during the backup; try again")
         }
     }
 }

@@ -46,6 +46,14 @@ struct BackupPlan: Sendable {
         }
     }
 
+    /// The paths that the services leave out of each volume.
+    static func exclusions(in volumes: some Sequence<VolumeID>, of app: App?) -> [VolumeID: [String]] {
+        volumes.reduce(into: [:]) { result, volume in
+            let paths = (app?.services(using: volume) ?? []).flatMap { $0.excludedPaths(in: volume) }
+            result[volume] = Set(paths).subtracting([""]).sorted().nonEmpty
+        }
+    }
+
     private mutating func add(_ volume: VolumeID, of app: App) {
         let users = app.services(using: volume)
         let saving = users.filter { $0.backsUp(volume) }
@@ -55,9 +63,7 @@ struct BackupPlan: Sendable {
             return notCovered.append("volume \(volume) (\(reason))")
         }
         volumeGroups.append([volume])
-        guard let paths = Set(users.flatMap { $0.excludedPaths(in: volume) }).subtracting([""]).sorted().nonEmpty else {
-            return
-        }
+        guard let paths = Self.exclusions(in: [volume], of: app)[volume] else { return }
         excluded[volume] = paths
         notCovered.append("\(paths.joined(separator: ", ")) in volume \(volume) (backup_exclude)")
     }

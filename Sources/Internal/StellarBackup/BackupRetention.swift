@@ -9,9 +9,10 @@ struct BackupRetention: Sendable {
     static let periods: [String: Int64] = [
         "last": 1, "hourly": 3600, "daily": day, "weekly": 7 * day, "monthly": 30 * day, "yearly": 365 * day,
     ]
-    /// How many backups of a single app are kept, and for how long. They exist to undo recent deploys.
+    /// How many backups of a single app are kept, apart from those that preceded a restore.
     private static let countPerApp = 5
-    private static let agePerApp = 30 * day
+    /// How long backups of a single app are kept. They exist to undo recent deploys and restores.
+    static let daysPerApp = 30
 
     /// The number of periods for each rule.
     var counts = BackupPreferences().keep
@@ -25,15 +26,27 @@ struct BackupRetention: Sendable {
         var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
         // Only names from cluster backups count. Otherwise a deployer could keep every backup of an app by renaming a volume.
         var unseen = Set(whole.flatMap(\.names))
-        for backup in backups.reversed().prefix(while: { !$0.isComplete }) {
+        for backup in backups.reversed().prefix(while: { !$0.isComplete }) where backup.beforeRestore == nil {
             if !unseen.isDisjoint(with: backup.names) { kept.insert(backup.id) }
             unseen.subtract(backup.names)
         }
-        for case (let app?, let own) in Dictionary(grouping: backups, by: \.scope) {
-            let usable = own.filter { $0.apps.contains(app) && $0.time >= now - Self.agePerApp }
+        let recent = Self.recent(backups, now: now)
+        kept.formUnion(recent.filter { $0.beforeRestore != nil }.map(\.id))
+        for case (let app?, let own) in Dictionary(grouping: recent, by: \.scope) {
+            let usable = own.filter { $0.apps.contains(app) && $0.beforeRestore == nil }
             kept.formUnion(usable.suffix(Self.countPerApp).map(\.id))
         }
         return kept.union(backups.map(\.id).filter(needed.contains))
+    }
+
+    /// The backups that are not older than ``daysPerApp``. The clock may have jumped, so it is believed only if the cluster has
+    /// made backups on that many days since.
+    private static func recent(_ backups: [BackupCatalog.Backup], now: Int64) -> [BackupCatalog.Backup] {
+        var laterDays = Set<Int64>()
+        return backups.reversed().filter { backup in
+            if backup.scope == nil { laterDays.insert(backup.time / day) }
+            return laterDays.count < daysPerApp || backup.time >= now - Int64(daysPerApp) * day
+        }.reversed()
     }
 
     private func matchingRules(_ backups: [BackupCatalog.Backup]) -> Set<String> {
@@ -49,8 +62,15 @@ struct BackupRetention: Sendable {
 }
 
 extension BackupContext {
-    /// The backups that `sctl rollback --with-data` would restore. An app names at most one, so deploys cannot pile them up.
-    var neededBackups: Set<String> { Set(reconciler.cache.current.apps.values.compactMap(\.deployBackup)) }
+    /// The backups that `sctl rollback --with-data` would restore, or that undo an unfinished restore. An app names at most
+    /// two, so they cannot pile up.
+    var neededBackups: Set<String> {
+        Set(
+            reconciler.cache.current.apps.values.flatMap { [$0.deployBackup, $0.restore?.undoBackup] }.compactMap(
+                \.self
+            )
+        )
+    }
 }
 
 extension BackupCatalog.Backup {

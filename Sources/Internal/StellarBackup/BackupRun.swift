@@ -54,16 +54,7 @@ struct BackupRun {
     ) async throws {
         let context = session.context
         self.session = session
-        backup = BackupCatalog.Backup(
-            id: context.randomText(bytes: 5),
-            time: context.clock.unixSeconds,
-            series: series,
-            isComplete: false,
-            apps: []
-        )
-        backup.sequence = catalog.nextSequence
-        backup.author = context.ownKey
-        backup.scope = scope
+        backup = context.newBackup(of: scope, series: series, after: catalog)
         let plans = context.plans(of: scope)
         if let scope, plans.isEmpty {
             throw StellarError(.notFound, "app \(quoted(scope)) not found (see: \(Remedy("ls")))")
@@ -141,21 +132,7 @@ struct BackupRun {
         manifest.spareDumps = results.flatMap(\.spareDumps)
         manifest.images = results.flatMap(\.images)
         manifest.hostPaths = results.flatMap(\.hostPaths)
-        var parts = manifest.images.map { (snapshot: $0.snapshot, size: $0.size) }
-        for saved in manifest.volumes {
-            parts.append((saved.snapshot, saved.size))
-            backup.volumes[saved.status.volume] = saved.size
-        }
-        for saved in manifest.dumps + manifest.spareDumps {
-            parts.append((saved.snapshot, saved.size))
-            backup.dumps[saved.replica] = saved.size
-        }
-        for saved in manifest.hostPaths {
-            parts.append((saved.snapshot, saved.size))
-            backup.hostPaths[saved.source] = saved.size
-        }
-        backup.parts = Set(parts.map { BackupCatalog.shortID(of: $0.snapshot) })
-        backup.size = parts.reduce(0) { $0 &+ $1.size }
+        backup.setContents(to: manifest)
         let failures = failures
         backup.apps = apps.subtracting(failures.flatMap(\.apps))
         backup.missing = failures.flatMap(\.parts)
@@ -166,6 +143,21 @@ struct BackupRun {
 }
 
 extension BackupContext {
+    /// A backup that starts now, of one app or with nil of the cluster.
+    func newBackup(of scope: String?, series: Int64, after catalog: BackupCatalog) -> BackupCatalog.Backup {
+        var backup = BackupCatalog.Backup(
+            id: randomText(bytes: 5),
+            time: clock.unixSeconds,
+            series: series,
+            isComplete: false,
+            apps: []
+        )
+        backup.sequence = catalog.nextSequence
+        backup.author = ownKey
+        backup.scope = scope
+        return backup
+    }
+
     /// The plan of one app, or with nil of each app. That includes removed apps that still have volumes.
     fileprivate func plans(of scope: String?) -> [(app: String, desired: DesiredApp?, plan: BackupPlan)] {
         let cache = reconciler.cache

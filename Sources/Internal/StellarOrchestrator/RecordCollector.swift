@@ -2,6 +2,7 @@ import StellarCore
 import StellarState
 import StellarStore
 import StellarSystem
+import Synchronization
 
 /// Deletes the records of an app that a later command has made obsolete, and unused files.
 ///
@@ -33,11 +34,12 @@ struct RecordCollector {
             store.changes(in: Tables.overrides), store.changes(in: Tables.removals),
         ]
         let files = FileCollector()
+        let secrets = Mutex(ExpiryTimer<StoreEntry>(lifetime: TrashedVolume.retention))
         await controller.run(on: feeds) {
             try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
             if try await !settleRemovals() { controller.wake() }
-            let expired = files.expired(in: store, now: context.clock.now) + expiredRestorePoints + expiredSecrets
+            let expired = files.expired(in: store, now: context.clock.now) + secrets.withLock { expiredSecrets(&$0) }
             if !expired.isEmpty { try await store.write(expired.map { StoreChange($0, nil) }, durability: .lazy) }
             if files.isWaiting { controller.wake(after: FileCollector.checkInterval) }
             let hasSynced = store.hasSynced
@@ -45,21 +47,13 @@ struct RecordCollector {
         }
     }
 
-    private var expiredSecrets: [StoreKey] {
-        let expiry = context.clock.unixSeconds - TrashedVolume.retention.components.seconds
-        let rows = context.store.rows(in: Tables.secretTrash).filter { $0.value.createdAt < expiry }
-        guard !rows.isEmpty else { return [] }
+    private func expiredSecrets(_ timer: inout ExpiryTimer<StoreEntry>) -> [StoreKey] {
+        let rows = context.store.rows(in: Tables.secretTrash)
+        let times = Dictionary(rows.map { ($0.entry, $0.value.createdAt) }, uniquingKeysWith: max)
+        guard case let expired = timer.expired(among: times, on: context.clock), !expired.isEmpty else { return [] }
         // Data is of no use without its passwords, so they stay as long as any of it does.
         let apps = Set(context.store.trashedVolumes().map(\.item.status.volume.app))
-        return rows.filter { !apps.contains($0.key.parent) }.map(\.entry.key)
-    }
-
-    private var expiredRestorePoints: [StoreKey] {
-        // A node that is cut off may have missed another attempt.
-        guard context.store.hasSynced, context.store.absentMembers.isEmpty else { return [] }
-        return context.store.rows(in: Tables.restorePoints).filter {
-            $0.value.hasExpired(for: context.cache.current.apps[$0.value.app], now: context.clock.unixSeconds)
-        }.map(\.entry.key)
+        return rows.filter { expired.contains($0.entry) && !apps.contains($0.key.parent) }.map(\.entry.key)
     }
 
     /// Deletes the obsolete records that this node is responsible for.

@@ -26,6 +26,8 @@ public enum EventType: String, Sendable, Codable {
     case volumeDiverged = "volume_diverged"
     /// Diverged data was moved to the trash. Field: `volume`.
     case volumeTrashed = "volume_trashed"
+    /// Data was deleted from the trash, because it had expired or the disk was nearly full. Field: `volume`.
+    case volumePurged = "volume_purged"
     /// A promotion or reset has left writes behind.
     case volumeReplaced = "volume_replaced"
     /// A volume has kept files that differ from the project's. Field: `volume`.

@@ -143,11 +143,13 @@ private struct Vault {
             }
         }
         for _ in 1...2 {
-            try await node.refuses("backups", "restore", "vault", "--yes", saying: "sctl backups restore vault --undo")
+            try await node.refuses("backups", "restore", "vault", "--yes", saying: "To go back to the state before")
         }
+        try await node.refuses("backups", "restore", "vault", "--undo", "--yes", saying: "the app does not work")
         try await node.sctl("backups", "restore", "vault", "--undo", "--yes")
         try await expectEqual(state(), "1 new latest")
         try await node.refuses("backups", "restore", "vault", "--undo", "--yes", saying: "no restore")
+        try await expectEqual(node.sctl("backups", "list").matches(of: /before restore/).count, 4)
     }
 
     func undoAnUpgrade(to image: String) async throws {
@@ -195,7 +197,9 @@ private struct Vault {
         try await expectEqual(shell("tail -c 7 /data/big"), "damage\n")
         try await ChildProcess.check("sh", ["-ec", "\(largest); cp $0.pack $pack", location])
         let result = try await node.run("backups", "restore", "vault", "--yes", "--discard-current")
-        #expect(result.status == 0 && result.errors.contains("This cannot be undone"), "\(result)")
+        #expect(result.status == 0 && result.errors.contains("deleted to make room"), "\(result)")
         try await expectEqual(shell("md5sum /data/big"), sum)
+        try await node.sctl("backups", "restore", "vault", "--undo", "--yes", "--discard-current")
+        try await expectEqual(shell("tail -c 7 /data/big"), "damage\n")
     }
 }

@@ -18,6 +18,15 @@ import Testing
         #expect(found == [])
     }
 
+    @Test func eachUndoTakesBackOneMoreRestore() async throws {
+        let latest = OperatorYear.Action.restore(.backup(id: nil, volume: nil))
+        let found = try await violations(
+            of: [.rotateSecret, .deploy, latest, .rotateSecret, .restore(.backup(id: nil, volume: "data")), latest]
+                + [.restore(.backup(id: nil, volume: "media")), latest] + Array(repeating: .restore(.undo), count: 5)
+        )
+        #expect(found == [])
+    }
+
     @Test func anUnreachableVolumeDoesNotHideTheSavedDatabase() async throws {
         let found = try await violations(of: [.restoreFromPartialBackup(volume: "data")])
         #expect(found == [])

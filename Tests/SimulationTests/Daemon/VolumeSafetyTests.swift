@@ -253,10 +253,25 @@ struct VolumeSafetyTests {
             test.run(.undelete("shop.data"))
             test.expect(test.writes(on: 0), written)
             test.run(.delete("shop.data", node: nil))
+            // A clock that jumps expires nothing.
+            test.cluster.clockErrors[0] = 48 * 3600
+            test.wait(70)
+            test.cluster.clockErrors[0] = 0
             test.expect(test.trash, [1, 0, 0])
             test.skip(hours: 25)
             test.expect(test.trash, [0, 0, 0])
             test.run(.undelete("shop.data"), refusal: "no matching data for")
+        }
+    }
+
+    @Test func aFullDiskDoesNotDropDataThatWasPromisedTheTrash() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.stop("shop"))
+            let written = test.writes(on: 0)
+            test.cluster.hosts[0].disk.isFull = true
+            test.run(.delete("shop.data", node: nil), refusal: "too full to keep volume shop.data in the trash")
+            test.run(refusal: "too full") { _ = try await $0.volumes.reset("shop.data", on: nil, isConfirmed: true) }
+            test.expect(test.writes(on: 0), written)
         }
     }
 
@@ -300,7 +315,11 @@ struct VolumeSafetyTests {
             test.cluster.restart(0)
             test.wait(30)
             // Only a delete that races with a start gets past the check that the volume is unused.
-            test.run { try await $0.volumes.perform(.delete, [#require(VolumeID("shop.data"))], on: "n0") { _ in } }
+            test.run {
+                try await $0.volumes.perform(.delete(isPermanent: false), [#require(VolumeID("shop.data"))], on: "n0") {
+                    _ in
+                }
+            }
             if hasData { test.cluster.mountVolumes(of: 0) }
             test.cluster.restart(0)
             test.wait(60)
@@ -440,9 +459,10 @@ struct VolumeSafetyTests {
 }
 
 extension DatabaseCluster {
-    /// Moves all wall clocks forward, and waits for the next background pass.
+    /// Lets time pass, and waits for the next background pass.
     fileprivate func skip(hours: Int64) {
-        for node in 0..<cluster.count { cluster.clockErrors[node, default: 0] += hours * 3600 }
+        wait(1)
+        cluster.pass(hours: hours)
         wait(70)
     }
 }

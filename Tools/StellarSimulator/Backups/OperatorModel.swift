@@ -1,7 +1,7 @@
 /// What the operator of one app may expect. It is written from the documentation, and uses none of Stellar's code.
 ///
 /// A backup holds everything that it does not list as missing. A restore changes nothing that it does not name, succeeds only if the
-/// app serves the restored data, and can be undone unless it said otherwise.
+/// app serves the restored data, and can be undone at any depth unless it said otherwise.
 ///
 /// An interrupted command can have several outcomes, so the scenario keeps every model that agrees with what it has seen.
 struct OperatorModel: Hashable {
@@ -27,6 +27,7 @@ struct OperatorModel: Hashable {
         func returning(to earlier: State, volume: String?) -> State {
             var next = volume == nil ? earlier : self
             if let volume { next.data[volume] = earlier.data[volume] }
+            next.data.merge(data) { restored, _ in restored }
             if code != nil, next.code != nil { next.stopped = stopped }
             return next
         }
@@ -53,6 +54,8 @@ struct OperatorModel: Hashable {
         case backup(id: String?, volume: String?)
         case beforeDeploy
         case undo
+        /// Restores a backup that preceded a restore.
+        case replaced(id: String)
     }
 
     /// What the operator was told about a restore.
@@ -62,8 +65,6 @@ struct OperatorModel: Hashable {
         case refused
         /// It failed, and said that nothing was changed.
         case unchanged
-        /// It failed, and suggested an undo.
-        case undoable
         case interrupted
     }
 
@@ -71,13 +72,22 @@ struct OperatorModel: Hashable {
     /// Oldest first.
     var backups: [Backup] = []
     var beforeDeploy: Point?
-    var undo: Point?
-    /// The services that an unfinished restore must keep from running; nil if there is none. ``state`` is then outdated.
-    private(set) var held: Set<String>?
-    /// Whether the last restore failed, so that the next one shares its undo.
-    private var isRetrying = false
-    /// Whether an interrupted undo has brought the data back. Repeating it must not discard the writes since.
-    private var isUndone = false
+    /// What each `--undo` returns to, the next one last.
+    var undos: [Point] = []
+    /// The states that restores have replaced, by the backup that they said has them.
+    private(set) var replaced: [String: Point] = [:]
+    /// The unfinished restore; nil if there is none. ``state`` is then the state before it.
+    private var hold: Hold?
+
+    private struct Hold: Hashable {
+        /// What the restore is replacing; nil if that has no whole backup.
+        var before: Point?
+        var isUndo: Bool
+        var services: Set<String>
+    }
+
+    /// The services that an unfinished restore must keep from running; nil if there is none.
+    var held: Set<String>? { hold?.services }
 
     mutating func deploy(_ code: Int) {
         beforeDeploy = state.code == nil ? nil : Point(state: state)
@@ -88,16 +98,17 @@ struct OperatorModel: Hashable {
         state.code = nil
         state.stopped = []
         beforeDeploy = nil
+        undos = []
     }
 
     mutating func write(_ row: Int) {
         for volume in state.running.flatMap({ Self.services[$0] ?? [] }) { state.data[volume]?.append(row) }
-        if isUndone { undo?.state.data = state.data }
     }
 
     func target(of restore: Restore) -> Point? {
         switch restore {
-        case .undo: return undo
+        case .undo: return hold?.isUndo == false ? hold?.before : undos.last
+        case .replaced(let id): return replaced[id]
         case .beforeDeploy: return beforeDeploy
         case .backup(let id, let volume):
             let backup = backups.last { backup in
@@ -111,33 +122,32 @@ struct OperatorModel: Hashable {
 
     /// The models that can follow a restore; empty if the answer itself breaks the rules.
     ///
-    /// - Parameter isReversible: false if the plan said that there can be no undo.
-    func outcomes(of restore: Restore, _ answer: Answer, isReversible: Bool) -> [OperatorModel] {
+    /// - Parameters:
+    ///   - isReversible: whether the plan said that everything is backed up first.
+    ///   - undoBackup: the backup that the result named as the way back.
+    func outcomes(of restore: Restore, _ answer: Answer, isReversible: Bool, undoBackup: String?) -> [OperatorModel] {
         guard let target = target(of: restore) else { return answer == .succeeded ? [] : [self] }
-        var begun = self
-        begun.beforeDeploy?.isPromised = restore == .beforeDeploy && target.isPromised
-        begun.isRetrying = true
-        if restore != .undo, !isRetrying { begun.undo = Point(state: state, volume: target.volume) }
-        if !isReversible { begun.undo?.isPromised = false }
+        let isGivingUp = restore == .undo && hold?.isUndo == false
+        let isSaved = isGivingUp || isReversible && (hold == nil || hold?.before != nil)
+        let before = isSaved ? Point(state: state, volume: target.volume) : nil
 
-        var stuck = begun
-        stuck.held = Set(Self.services.filter { target.volume.map($0.value.contains) ?? true }.keys)
-        var replaced = begun
-        replaced.state = state.returning(to: target.state, volume: target.volume)
-        replaced.held = nil
-        replaced.isUndone = restore == .undo
-        var finished = replaced
-        finished.isRetrying = false
-        finished.isUndone = false
-        finished.beforeDeploy?.isPromised = false
-        if restore == .undo { finished.undo = nil }
+        var stuck = self
+        stuck.beforeDeploy?.isPromised = restore == .beforeDeploy && target.isPromised
+        let services = Set(Self.services.filter { target.volume.map($0.value.contains) ?? true }.keys)
+        stuck.hold = Hold(before: before, isUndo: restore == .undo && !isGivingUp, services: services)
+        var finished = stuck
+        finished.state = state.returning(to: target.state, volume: target.volume)
+        finished.hold = nil
+        if restore != .undo { finished.undos = before.map { undos + [$0] } ?? [] }
+        if restore == .undo, !isGivingUp { finished.undos.removeLast() }
+        if finished.state.code == nil { finished.remove() }
+        if let undoBackup { finished.replaced[undoBackup] = before }
 
         switch answer {
         case .succeeded: return [finished]
         case .refused: return target.isPromised ? [] : [self]
         case .unchanged: return [self]
-        case .undoable: return (isRetrying ? [self] : []) + [stuck, replaced]
-        case .interrupted: return [self, stuck, replaced, finished]
+        case .interrupted: return [self, stuck, finished]
         }
     }
 }

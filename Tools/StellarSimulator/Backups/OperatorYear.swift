@@ -42,10 +42,9 @@ final class OperatorYear {
     private var models = [OperatorModel()]
     /// The last number that was used for a row, a version or a secret.
     private var counter = 0
-    /// Whether months have passed since the last deploy, so that the schedule may delete its backup.
-    private var isDeployOld = false
 
     private var state: OperatorModel.State { models[0].state }
+    private var canUndo: Bool { models.allSatisfy { $0.target(of: .undo) != nil } }
 
     /// - Parameter script: the actions after the first deploy and backup, in place of random ones. They run without faults, on an app
     ///   that uses a dump.
@@ -87,8 +86,6 @@ final class OperatorYear {
                     cluster.pass(days: 30)
                     cluster.run(for: .seconds(1))
                 }
-                expect { $0.undo?.isPromised = false }
-                isDeployOld = true
             }
         } catch {
             let text = (error as? Violation)?.text ?? "\(error)"
@@ -101,7 +98,7 @@ final class OperatorYear {
     }
 
     private func anyAction() -> Action {
-        if models[0].undo?.isPromised == true, random.chance(0.3) { return .restore(.undo) }
+        if canUndo, random.chance(0.3) { return .restore(random.chance(0.5) ? .undo : anyBackup(of: nil)) }
         let isDeployed = state.code != nil
         if !isDeployed, random.chance(0.25) { return .deploy }
         return switch Int.random(in: 0..<40, using: &random) {
@@ -115,7 +112,8 @@ final class OperatorYear {
         case 25 where isDeployed: .rollBack
         case 26..<29 where isDeployed: .restore(.beforeDeploy)
         case 29..<33 where isDeployed: .restore(anyBackup(of: pick(OperatorModel.volumes)))
-        case 33: .restore(.undo)
+        case 33, 36, 37:
+            .restore(models[0].replaced.keys.sorted().nonEmpty.map { .replaced(id: pick($0)) } ?? anyBackup(of: nil))
         case 34: .loseDisk
         case 35 where isDeployed: .restoreFromPartialBackup(volume: pick(OperatorModel.volumes))
         default: .restore(anyBackup(of: nil))
@@ -149,7 +147,6 @@ final class OperatorYear {
         }
         try listBackups()
         expect { $0.deploy(counter) }
-        isDeployOld = false
     }
 
     private func rollBack() throws {
@@ -226,8 +223,6 @@ final class OperatorYear {
                 try await daemon.apps.volumes.delete("shop.\(volume)", on: "n\(target)")
             }
         }
-        // The undo of one volume refuses to separate it from another.
-        expect { if $0.undo?.volume != nil { $0.undo?.isPromised = false } }
         return (volumes, source, "n\(target)")
     }
 
@@ -274,7 +269,6 @@ final class OperatorYear {
         cluster.restart(node)
         expect { model in
             for volume in lost { model.state.data[volume] = nil }
-            model.undo = nil
         }
         try compareAndWrite()
         try restore(latest)
@@ -289,7 +283,6 @@ final class OperatorYear {
                 try? await cluster.clock(of: life).withTimeout(Self.night) { await backups.run() }
             }
             try listBackups()
-            if isDeployOld { expect { $0.beforeDeploy?.isPromised = false } }
             return
         }
         try backUp(
@@ -325,7 +318,7 @@ final class OperatorYear {
     /// Tells the models which backups exist, and returns the new ones. Those must have the current state.
     @discardableResult
     private func listBackups() throws -> [OperatorModel.Backup] {
-        let listed = try terminal.run(nil) { try await $1.list().backups }.get()
+        let listed = try terminal.run(nil) { try await $1.list().backups }.get().filter(\.beforeRestore.isEmpty)
         let known = Set(models[0].backups.map(\.id))
         expect { model in
             model.backups.removeAll { backup in !listed.contains { $0.id == backup.id } }
@@ -357,9 +350,10 @@ final class OperatorYear {
             let answer = try attempt(next)
             if answer == .succeeded || answer == .refused && next == first { break }
             try compareAndWrite()
-            let canUndo = models.allSatisfy { $0.undo?.isPromised == true }
+            // Another undo would go further back.
+            if next == .undo, shop.desired?.restore == nil { break }
             if next == .undo, answer != .refused { continue }
-            next = answer != .refused && canUndo && random.chance(0.4) ? .undo : first
+            next = answer != .refused && shop.desired?.restore != nil && canUndo && random.chance(0.4) ? .undo : first
         }
         try settle()
         guard shop.desired?.restore == nil else { throw Violation(text: "the app is still held") }
@@ -367,20 +361,31 @@ final class OperatorYear {
 
     private func attempt(_ restore: OperatorModel.Restore) throws -> OperatorModel.Answer {
         let fault = anyFault(among: Fault.Kind.allCases + [.crash, .crash, .badDump], probability: 0.45)
-        let isTight = script == nil && restore != .undo && random.chance(0.05)
+        let isTight = script == nil && random.chance(0.05)
         for host in cluster.hosts { host.disk.isTight = isTight }
         let (text, request) = restore.command(discardsCurrent: isTight)
         let plan = Mutex<BackupRestoreSummary?>(nil)
+        let undoBackup = Mutex<String?>(nil)
         let result = try terminal.run(text, fault: fault, isCoordinated: true) { _, backups in
-            try await backups.restore(request) { event in if event.hasPlan { plan.withLock { $0 = event.plan } } }
+            try await backups.restore(request) { event in
+                if event.hasPlan { plan.withLock { $0 = event.plan } }
+                if let id = event.undoBackup.nonEmpty { undoBackup.withLock { $0 = id } }
+            }
         }
-        let obstacle = plan.withLock { $0?.irreversible } ?? ""
-        if !obstacle.isEmpty { terminal.history.append("    no undo: \(obstacle)") }
+        let (summary, wayBack) = (plan.withLock { $0 } ?? .init(), undoBackup.withLock { $0 })
+        terminal.history += summary.notBackedUp.map { "    not backed up: \($0)" }
+        if let wayBack { terminal.history.append("    the state before is in \(wayBack)") }
         let answer = OperatorModel.Answer(result, hadFault: fault != nil)
-        let keepsTrash = obstacle.isEmpty && fault?.kind != .fullDisk
-        let replaced = models[0].held == nil && keepsTrash ? state.data : [:]
+        let isReversible = summary.backsUpFirst && summary.notBackedUp.isEmpty
+        let hasData = restore.volume.map { state.data[$0] != nil } ?? true
+        if answer == .succeeded, fault == nil, models[0].held == nil, hasData, !isReversible || wayBack == nil {
+            throw Violation(text: "the replaced state should have been backed up")
+        }
+        let replaced = models[0].held == nil && !summary.deletesFirst && fault?.kind != .fullDisk ? state.data : [:]
         var seen = Set<OperatorModel>()
-        let outcomes = models.flatMap { $0.outcomes(of: restore, answer, isReversible: keepsTrash) }.filter {
+        let outcomes = models.flatMap {
+            $0.outcomes(of: restore, answer, isReversible: isReversible, undoBackup: wayBack)
+        }.filter {
             seen.insert($0).inserted
         }
         guard !outcomes.isEmpty else {
@@ -455,8 +460,6 @@ final class OperatorYear {
         let isEarly =
             [.outage, .badDump, .badStart].contains(fault.kind) || fault.kind == .fullDisk && random.chance(0.5)
         if !isEarly { fault.milliseconds = .random(in: 1...pick([500, 1500, 4000]), using: &random) }
-        // A node with a full disk empties its trash.
-        if fault.kind == .fullDisk { expect { $0.undo?.isPromised = false } }
         return fault
     }
 
@@ -464,6 +467,8 @@ final class OperatorYear {
 }
 
 extension OperatorModel.Restore {
+    fileprivate var volume: String? { if case .backup(_, let volume) = self { volume } else { nil } }
+
     fileprivate func command(discardsCurrent: Bool) -> (text: String, request: BackupRestoreRequest) {
         var request = BackupRestoreRequest()
         request.name = SimulatedShop.name
@@ -471,6 +476,7 @@ extension OperatorModel.Restore {
         request.beforeDeploy = self == .beforeDeploy
         request.discardCurrent = discardsCurrent
         var text = request.undo ? "backups restore shop --undo" : "rollback shop --with-data"
+        if case .replaced(let id) = self { (request.at, text) = (id, "backups restore shop --at \(id)") }
         if case .backup(let id, let volume) = self {
             request.name += volume.map { ".\($0)" } ?? ""
             request.at = id ?? ""
@@ -487,9 +493,7 @@ extension OperatorModel.Answer {
         case .success: self = .succeeded
         case .failure where !hadFault: self = .refused
         case .failure(let error) where error.message.contains("nothing was changed"): self = .unchanged
-        case .failure(let error):
-            let undo = Remedy("backups", "restore", SimulatedShop.name, "--undo")
-            self = error.remedies.contains(undo) ? .undoable : .interrupted
+        case .failure: self = .interrupted
         }
     }
 }

@@ -234,6 +234,12 @@ public nonisolated struct BackupEvent: @unchecked Sendable {
   /// Clears the value of `plan`. Subsequent reads from it will return its default value.
   public mutating func clearPlan() {_uniqueStorage()._plan = nil}
 
+  /// After a restore: the id of the backup that has the state before it.
+  public var undoBackup: String {
+    get {_storage._undoBackup}
+    set {_uniqueStorage()._undoBackup = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -280,6 +286,9 @@ public nonisolated struct BackupInfo: Sendable {
 
   /// The app, if only one app was backed up.
   public var scope: String = String()
+
+  /// The app or volume whose restore this backup preceded. Only its id or an undo selects it.
+  public var beforeRestore: String = String()
 
   /// Whether a node made it after being replaced or removed. Only its id selects it for a restore. Set by Backups.List.
   public var abandoned: Bool = false
@@ -358,27 +367,34 @@ public nonisolated struct BackupRestoreRequest: Sendable {
   /// The name to restore under; empty to restore in place.
   public var newName: String = String()
 
-  /// Returns the app to its state before the last restore. Excludes at, new_name, discard_current and before_deploy.
+  /// Restores the backup that was made before the app's last restore. If `at` is set, it must be the id of that backup.
+  /// Excludes new_name and before_deploy.
   public var undo: Bool = false
 
-  /// If a node lacks the room, verifies the backup and permanently deletes the current data first.
+  /// If a node lacks the room, verifies the backup and deletes the current data before the download.
   public var discardCurrent: Bool = false
 
   /// Restores the backup that was made before the app's last deploy, and fails if it lacks a volume.
   public var beforeDeploy: Bool = false
+
+  /// Skips the backup of the current state. Without this, the restore fails if that backup does.
+  public var noBackup: Bool = false
+
+  /// Restores only the app's pushed images.
+  public var images: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 }
 
-/// What a restore or an undo will do.
+/// What a restore will do.
 public nonisolated struct BackupRestoreSummary: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The backup's id; empty for an undo.
+  /// The backup's id.
   public var backup: String = String()
 
   /// The time that the data returns to.
@@ -406,11 +422,14 @@ public nonisolated struct BackupRestoreSummary: Sendable {
   /// Whether existing data is replaced, so that the writes after `time` are discarded.
   public var discardsWrites: Bool = false
 
-  /// Why it cannot be undone; empty if it can.
-  public var irreversible: String = String()
+  /// Whether the current state is backed up first.
+  public var backsUpFirst: Bool = false
 
-  /// The nodes with the current data that are unreachable. An undo works only once they are back.
-  public var undoNeedsNodes: [String] = []
+  /// What is replaced without a backup, and why.
+  public var notBackedUp: [String] = []
+
+  /// Whether the current data is deleted to make room, instead of going to the trash.
+  public var deletesFirst: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -426,7 +445,7 @@ public nonisolated struct BackupRestoreSummary: Sendable {
     /// The node that gets the data.
     public var node: String = String()
 
-    /// Where the data comes from: "files", "dump", "trash" or "empty".
+    /// Where the data comes from: "files", "dump" or "empty".
     public var source: String = String()
 
     /// The size of the files or the dump in bytes; 0 if unknown.
@@ -709,7 +728,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0\u{3}exposed_services\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0\u{3}exposed_services\0\u{3}undo_backup\0")
 
   fileprivate class _StorageClass {
     var _step: String = String()
@@ -721,6 +740,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     var _notRunning: [String] = []
     var _exposedServices: [String] = []
     var _plan: BackupRestoreSummary? = nil
+    var _undoBackup: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -740,6 +760,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       _notRunning = source._notRunning
       _exposedServices = source._exposedServices
       _plan = source._plan
+      _undoBackup = source._undoBackup
     }
   }
 
@@ -767,6 +788,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 10: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
         case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._notRunning) }()
         case 16: try { try decoder.decodeRepeatedStringField(value: &_storage._exposedServices) }()
+        case 17: try { try decoder.decodeSingularStringField(value: &_storage._undoBackup) }()
         default: break
         }
       }
@@ -806,6 +828,9 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       if !_storage._exposedServices.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._exposedServices, fieldNumber: 16)
       }
+      if !_storage._undoBackup.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._undoBackup, fieldNumber: 17)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -824,6 +849,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         if _storage._notRunning != rhs_storage._notRunning {return false}
         if _storage._exposedServices != rhs_storage._exposedServices {return false}
         if _storage._plan != rhs_storage._plan {return false}
+        if _storage._undoBackup != rhs_storage._undoBackup {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -835,7 +861,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Info"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{2}\u{6}abandoned\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{3}before_restore\0\u{2}\u{5}abandoned\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -852,6 +878,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 7: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
       case 8: try { try decoder.decodeRepeatedStringField(value: &self.omitted) }()
       case 9: try { try decoder.decodeSingularStringField(value: &self.scope) }()
+      case 10: try { try decoder.decodeSingularStringField(value: &self.beforeRestore) }()
       case 15: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
       default: break
       }
@@ -890,6 +917,9 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if !self.scope.isEmpty {
       try visitor.visitSingularStringField(value: self.scope, fieldNumber: 9)
     }
+    if !self.beforeRestore.isEmpty {
+      try visitor.visitSingularStringField(value: self.beforeRestore, fieldNumber: 10)
+    }
     if self.abandoned != false {
       try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 15)
     }
@@ -906,6 +936,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if lhs.missing != rhs.missing {return false}
     if lhs.omitted != rhs.omitted {return false}
     if lhs.scope != rhs.scope {return false}
+    if lhs.beforeRestore != rhs.beforeRestore {return false}
     if lhs.abandoned != rhs.abandoned {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -1003,7 +1034,7 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0\u{3}no_backup\0\u{1}images\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1017,6 +1048,8 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
       case 4: try { try decoder.decodeSingularBoolField(value: &self.undo) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.discardCurrent) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.beforeDeploy) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.noBackup) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.images) }()
       default: break
       }
     }
@@ -1041,6 +1074,12 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if self.beforeDeploy != false {
       try visitor.visitSingularBoolField(value: self.beforeDeploy, fieldNumber: 6)
     }
+    if self.noBackup != false {
+      try visitor.visitSingularBoolField(value: self.noBackup, fieldNumber: 7)
+    }
+    if self.images != false {
+      try visitor.visitSingularBoolField(value: self.images, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1051,6 +1090,8 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.undo != rhs.undo {return false}
     if lhs.discardCurrent != rhs.discardCurrent {return false}
     if lhs.beforeDeploy != rhs.beforeDeploy {return false}
+    if lhs.noBackup != rhs.noBackup {return false}
+    if lhs.images != rhs.images {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1058,7 +1099,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreSummary"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{1}irreversible\0\u{3}undo_needs_nodes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{3}backs_up_first\0\u{3}not_backed_up\0\u{3}deletes_first\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1073,8 +1114,9 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.changes) }()
       case 6: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.discardsWrites) }()
-      case 8: try { try decoder.decodeSingularStringField(value: &self.irreversible) }()
-      case 9: try { try decoder.decodeRepeatedStringField(value: &self.undoNeedsNodes) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.backsUpFirst) }()
+      case 9: try { try decoder.decodeRepeatedStringField(value: &self.notBackedUp) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.deletesFirst) }()
       default: break
       }
     }
@@ -1106,11 +1148,14 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if self.discardsWrites != false {
       try visitor.visitSingularBoolField(value: self.discardsWrites, fieldNumber: 7)
     }
-    if !self.irreversible.isEmpty {
-      try visitor.visitSingularStringField(value: self.irreversible, fieldNumber: 8)
+    if self.backsUpFirst != false {
+      try visitor.visitSingularBoolField(value: self.backsUpFirst, fieldNumber: 8)
     }
-    if !self.undoNeedsNodes.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.undoNeedsNodes, fieldNumber: 9)
+    if !self.notBackedUp.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.notBackedUp, fieldNumber: 9)
+    }
+    if self.deletesFirst != false {
+      try visitor.visitSingularBoolField(value: self.deletesFirst, fieldNumber: 10)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1123,8 +1168,9 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.changes != rhs.changes {return false}
     if lhs.warnings != rhs.warnings {return false}
     if lhs.discardsWrites != rhs.discardsWrites {return false}
-    if lhs.irreversible != rhs.irreversible {return false}
-    if lhs.undoNeedsNodes != rhs.undoNeedsNodes {return false}
+    if lhs.backsUpFirst != rhs.backsUpFirst {return false}
+    if lhs.notBackedUp != rhs.notBackedUp {return false}
+    if lhs.deletesFirst != rhs.deletesFirst {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -5,7 +5,7 @@ extension BackupInfo: JSONMessage {
         [
             "id": id, "time": time, "complete": complete, "abandoned": abandoned, "apps": apps, "size": size,
             "parts": parts,
-            "missing": missing, "omitted": omitted, "scope": scope,
+            "missing": missing, "omitted": omitted, "scope": scope, "before_restore": beforeRestore,
         ]
     }
 }
@@ -22,8 +22,8 @@ extension BackupRestoreSummary: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "backup": backup, "time": time, "volumes": volumes, "stopping": stopping, "changes": changes,
-            "warnings": warnings, "discards_writes": discardsWrites, "irreversible": irreversible,
-            "undo_needs_nodes": undoNeedsNodes,
+            "warnings": warnings, "discards_writes": discardsWrites, "backs_up_first": backsUpFirst,
+            "not_backed_up": notBackedUp, "deletes_first": deletesFirst,
         ]
     }
 }

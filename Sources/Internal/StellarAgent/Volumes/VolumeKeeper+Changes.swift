@@ -36,7 +36,9 @@ extension VolumeKeeper {
         case .create:
             try checkAbsent(volume, local)
             try await install(.empty, as: blank, &local)
-        case .reset: try await install(.empty, as: blank, &local)
+        case .reset:
+            try await checkTrashKeeps(volume, local)
+            try await install(.empty, as: blank, &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
                 throw StellarError(
@@ -45,10 +47,11 @@ extension VolumeKeeper {
                 )
             }
             try item.status.checkAccess(by: requester)
-            var status = item.status.asPrimary(blank.claim)
-            if item.status.role == .primary { status.recovered = item.status.claim }
-            try await install(.trash(item: id), as: status, &local)
-        case .delete: try await delete(volume, &local)
+            try await checkTrashKeeps(volume, local)
+            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
+        case .delete(let isPermanent):
+            if !isPermanent { try await checkTrashKeeps(volume, local) }
+            try await delete(volume, &local)
         case .rename(let target):
             try checkAbsent(target, local)
             guard let old = local.primary(volume) else { throw await unavailable(volume, local) }
@@ -60,6 +63,17 @@ extension VolumeKeeper {
         case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites:
             break
         }
+    }
+
+    /// Throws if this node's data of a volume would be purged as soon as it is in the trash. A standby copy is no loss.
+    private func checkTrashKeeps(_ volume: VolumeID, _ local: LocalVolumes) async throws {
+        guard let role = local.statuses[volume]?.role, role != .copy, await disk.isLowOnSpace() else { return }
+        let place = role == .primary ? [] : ["--node", node]
+        throw StellarError(
+            .resourceExhausted,
+            "the disk of \(node) is too full to keep volume \(volume) in the trash. Free some space, or delete the data "
+                + "for good: \(Remedy(arguments: ["volumes", "delete", "\(volume)", "--purge"] + place))"
+        )
     }
 
     private func emptyTrash(of volumes: [VolumeID], _ local: LocalVolumes, by requester: Requester) async throws {
@@ -134,21 +148,25 @@ extension VolumeKeeper {
     ///
     /// - Parameter known: the volume's claims, which may not have reached this node yet.
     /// - Parameter isNew: whether to fail if the volume exists.
+    /// - Parameter original: the claim of a primary that stays, because it is the data that was backed up.
+    /// - Parameter amend: adds what the backup knows to the new status.
     package func restore(
         _ volume: VolumeID,
         from source: VolumeSource,
         known: [VolumeClaim],
         isNew: Bool,
-        needsAdmin: Bool,
-        by requester: Requester
+        keeping original: VolumeClaim?,
+        by requester: Requester,
+        amend: @Sendable (inout VolumeStatus) -> Void
     ) async throws -> VolumeClaim {
         try await record(known, of: volume.app)
         let claim = try await operations.withLock(volume.app) {
             try await changing(volume.app) { local in
                 if isNew { try checkAbsent(volume, local) }
+                if let original, local.primary(volume)?.claim == original { return original }
                 try await checkUnused([volume], local, by: requester)
                 var status = replacement(of: volume, local)
-                status.needsAdmin = status.needsAdmin || needsAdmin
+                amend(&status)
                 try await install(source, as: status, &local)
                 return status.claim
             }
@@ -172,52 +190,14 @@ extension VolumeKeeper {
         try? await publishTrash()
     }
 
-    /// Keeps the data that was the primary under a claim until an undo has had the time to begin, even if the disk is full.
-    ///
-    /// - Returns: whether this node still has that data.
-    package func reserveData(of claim: VolumeClaim) async throws -> Bool {
-        try await changing(claim.volume.app) { local in
-            undoDeadlines = undoDeadlines.filter { $0.value > clock.now }
-            undoDeadlines[claim.volume.app] = clock.now + Self.undoStartLimit
-            let trash = try await disk.trashed().map(\.status)
-            return (trash + local.statuses.values).contains { $0.isData(of: claim) }
-        }
-    }
-
-    /// Long enough for an undo's hold to reach this node.
-    private static let undoStartLimit = Duration.seconds(300)
-
-    /// Makes the data that a restore replaced the primary again, unless it already is, and returns its new claim.
-    ///
-    /// - Parameter known: the volume's claims, which may not have reached this node yet.
-    package func recover(
-        _ original: VolumeClaim,
-        known: [VolumeClaim],
-        by requester: Requester
-    ) async throws -> VolumeClaim {
-        let volume = original.volume
-        try await record(known, of: volume.app)
-        let claim = try await operations.withLock(volume.app) {
-            try await changing(volume.app) { local in
-                if let primary = local.primary(volume), primary.isData(of: original) { return primary.claim }
-                try await checkUnused([volume], local, by: requester)
-                var status = replacement(of: volume, local)
-                status.recovered = original
-                if let diverged = local.statuses[volume], diverged.isData(of: original) {
-                    status.needsAdmin = diverged.needsAdmin
-                    try await write(status, &local)
-                } else {
-                    guard let item = try await disk.trashed().first(where: { $0.status.isData(of: original) }) else {
-                        throw noData(volume)
-                    }
-                    status.needsAdmin = status.needsAdmin || item.status.needsAdmin
-                    try await install(.trash(item: item.id), as: status, &local)
-                }
-                return status.claim
+    /// Records that the volumes of an app have got their dumps.
+    package func finishLoading(_ volumes: [VolumeID], of app: String) async throws {
+        try await changing(app) { local in
+            for var status in volumes.compactMap(local.primary) where status.awaitsDump {
+                status.awaitsDump = false
+                try await write(status, &local)
             }
         }
-        try? await publishTrash()
-        return claim
     }
 
     /// The status for data that takes the place of a volume's primary, such that standby copies resume.

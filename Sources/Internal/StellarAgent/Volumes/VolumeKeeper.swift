@@ -34,8 +34,8 @@ package actor VolumeKeeper {
     var confirmed: Set<String> = []
     /// When the daemon started, and with it the wait for that sync.
     let startTime: ContinuousClock.Instant
-    /// Until when each app's replaced data is reserved for an undo.
-    var undoDeadlines: [String: ContinuousClock.Instant] = [:]
+    /// By the id of the trash item.
+    private var trashTimer = ExpiryTimer<String>(lifetime: TrashedVolume.retention)
 
     package init(
         node: String,
@@ -93,7 +93,7 @@ package actor VolumeKeeper {
                     throw VolumeUnavailable(message: "volume \(volume) is moving to \(target)")
                 }
                 try await createIfNew(volume, &local)
-                guard let status = local.primary(volume) else { throw await unavailable(volume, local) }
+                guard var status = local.primary(volume) else { throw await unavailable(volume, local) }
                 if !hasSynced { try await checkConfirmed(status) }
                 // An app deployed without the admin role must not mount an admin-only volume. Check again here, because the
                 // node that accepted the deploy may not have known that the volume is admin-only.
@@ -101,6 +101,11 @@ package actor VolumeKeeper {
                     try status.checkAccess(by: .restricted)
                 }
                 try status.checkAccess(by: requester)
+                if status.awaitsDump, cache.current.apps[app]?.restore == nil {
+                    // The operator has chosen to use the volume as it is.
+                    status.awaitsDump = false
+                    try await write(status, &local)
+                }
                 try await applySeed(to: volume, local, starting: service)
                 if let service { try await recordUpgrade(by: service, in: status, &local) }
             }
@@ -311,22 +316,25 @@ package actor VolumeKeeper {
             if cache.current.apps[app]?.standby(of: status.volume) != nil, await !disk.isLowOnSpace() { continue }
             try await moveToTrash(status, .moved, &local)
         }
-        let expiry = clock.unixSeconds - TrashedVolume.retention.components.seconds
-        let trash = try await disk.trashed().filter { $0.status.volume.app == app && isSafe($0.status.volume) }
-        let point = trash.isEmpty ? nil : cache.restorePoint(of: app, now: clock.unixSeconds)
-        let oldestFirst = trash.sorted { ($0.time, $0.id) < ($1.time, $1.id) }
-        for item in oldestFirst where point?.needs(item.status) != true {
+        let trash = try await disk.trashed().sorted { ($0.time, $0.id) < ($1.time, $1.id) }
+        let expired = trashTimer.expired(
+            among: Dictionary(trash.map { ($0.id, $0.time) }, uniquingKeysWith: max),
+            on: clock
+        )
+        // Until a restore has ended, the data that it replaced may be the only one that works.
+        let isNeeded = cache.current.apps[app]?.restore.map { $0.undoBackup == nil } ?? false
+        for item in trash where item.status.volume.app == app && isSafe(item.status.volume) {
+            guard !isNeeded || item.status.awaitsDump else { continue }
             let isLow = await disk.isLowOnSpace()
-            if item.time <= expiry || isLow { try await disk.purge(item.id) }
-        }
-        // Until a restore has succeeded, the data that it replaced may be the only one that works.
-        guard let point, !point.isUnfinished(for: cache.current.apps[app]) else { return }
-        // An undo that has stopped the app cannot finish without that data.
-        guard cache.current.apps[app]?.restore == nil, undoDeadlines[app].map({ $0 <= clock.now }) ?? true else {
-            return
-        }
-        for item in oldestFirst where point.needs(item.status) {
-            if await disk.isLowOnSpace() { try await disk.purge(item.id) }
+            guard isLow || expired.contains(item.id) else { continue }
+            try await disk.purge(item.id)
+            let reason = expired.contains(item.id) ? "it had expired" : "the disk is nearly full"
+            events.add(
+                .volumePurged,
+                of: app,
+                "the \(item.reason) data of \(item.status.volume) was purged from the trash on \(node), because \(reason)",
+                fields: ["volume": "\(item.status.volume)"]
+            )
         }
     }
 

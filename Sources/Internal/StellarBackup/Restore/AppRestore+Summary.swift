@@ -2,15 +2,15 @@ import StellarAPI
 import StellarCore
 import StellarOrchestrator
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 extension AppRestore {
     /// The plan that the user is asked to confirm.
     func summary() async -> BackupRestoreSummary {
-        let point = await restorePoint()
         var summary = BackupRestoreSummary()
         summary.backup = backup?.id ?? ""
-        summary.time.seconds = undone?.time ?? backup?.time ?? 0
+        summary.time.seconds = backup?.time ?? 0
         summary.volumes = plan.parts.flatMap { node, part in part.volumes.map { describe($0, of: part, on: node) } }
             .sorted { $0.name < $1.name }
         let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
@@ -18,18 +18,37 @@ extension AppRestore {
             .map { "\(plan.name).\($0)" }
         summary.changes = await serviceChanges + secretChanges + placementChanges()
         summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
-        let replaced = undone?.volumes.map(\.id) ?? plan.volumes
+        summary.warnings += await newerData()
         summary.discardsWrites =
-            replaced.contains { catalog.claims(of: $0).contains(where: \.hasData) }
+            plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
             || !isCopy && !plan.dumpsWithoutVolumes.isEmpty
-        summary.irreversible = point?.obstacle ?? ""
-        guard undone == nil, let point, point.obstacle == nil else { return summary }
-        let nodes = Set(point.volumes.compactMap(\.claim?.node))
-        summary.undoNeedsNodes = nodes.subtracting(await apps.context.nodes().availableIDs).sorted()
-        if point.stage != .planned {
-            summary.changes.append("An undo goes back to \(WallClock.rfc3339(point.time)), before the first attempt.")
+        summary.backsUpFirst = undo.isMade
+        summary.notBackedUp = undo.gaps
+        if !erasing.isEmpty {
+            let erased = erasing.flatMap { plan.parts[$0]?.volumes ?? [] }.map(\.id).sorted()
+            summary.changes.append("The data and trash of \(erased.names) are deleted to make room.")
         }
+        summary.deletesFirst = !erasing.isEmpty
         return summary
+    }
+
+    /// Offers the copies that have later writes than the backup, unless the primary has those too.
+    private func newerData() async -> [String] {
+        guard !isCopy, let time = backup?.time else { return [] }
+        let nodes = await apps.context.nodes()
+        let reports = apps.context.cache.volumeReports(of: plan.name, nodes: nodes)
+        return reports.filter { plan.volumes.contains($0.volume) }.flatMap { report in
+            report.others.filter { holder in
+                let isRedundant = report.condition == .ready && holder.status.role == .copy
+                return !isRedundant && holder.status.updatedAt ?? .max > time
+                    && nodes.availableIDs.contains(holder.node)
+            }.map { holder in
+                let data = VolumeReport.describe(holder, now: session.context.clock.unixSeconds)
+                return
+                    "\(data) of volume \(report.volume) \(holder.status.updatedAt == nil ? "may be" : "is") newer than "
+                    + "this backup. To use it instead: \(Remedy("volumes", "promote", report.volume, "--node", holder.node))"
+            }
+        }
     }
 
     private func imageWarnings() async -> [String] {
@@ -65,7 +84,7 @@ extension AppRestore {
         var row = BackupRestoreSummary.Volume()
         (row.name, row.node) = ("\(volume.id)", node)
         row.size = volume.saved?.size ?? dump?.size ?? 0
-        row.source = volume.saved != nil ? "files" : dump != nil ? "dump" : volume.original != nil ? "trash" : "empty"
+        row.source = volume.saved != nil ? "files" : dump != nil ? "dump" : "empty"
         return row
     }
 
@@ -79,11 +98,10 @@ extension AppRestore {
 
     private var serviceChanges: [String] {
         let name = plan.name
-        var lines = (undone?.volumes ?? []).map(\.id).filter { !plan.volumes.contains($0) && catalog.exists($0) }
-            .map { "Volume \($0) goes to the trash, because the restore created it." }
-        if removesApp { return lines + ["\(name) is removed, because the restore created it."] }
+        var lines: [String] = []
+        if removesApp { return ["\(name) is removed, because it was not deployed at that time."] }
         guard let after = plan.finalDefinition ?? current else {
-            return lines + ["\(name) is not deployed, so nothing starts. To use the data: \(Remedy("deploy"))"]
+            return ["\(name) is not deployed, so nothing starts. To use the data: \(Remedy("deploy"))"]
         }
         // An app that is being restored has temporary settings.
         if let current, current.restore == nil, plan.definition != nil {
@@ -111,9 +129,6 @@ extension AppRestore {
     }
 
     private var dataWarnings: [String] {
-        if undone?.definition?.isStuckOnMigratedData == true {
-            return ["a deploy of \(plan.name) had failed before the restore, and this undo brings that failure back"]
-        }
         guard !isCopy, let manifest else { return [] }
         var lines: [String] = []
         for volume in plan.parts.values.flatMap(\.volumes).sorted(by: { $0.id < $1.id }) {

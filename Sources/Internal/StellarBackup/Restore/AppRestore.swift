@@ -1,12 +1,14 @@
+import StellarAPI
 import StellarCore
 import StellarOrchestrator
 import StellarState
 import StellarStore
 import StellarSystem
+import SwiftProtobuf
 
-/// Checks and carries out a ``RestorePlan``. An undo takes the same steps, with data from the trash.
+/// Checks and carries out a ``RestorePlan``.
 ///
-///     download ─▶ save a restore point ─▶ hold the services ─▶ replace the volumes ─▶ load the dumps ─▶ start and watch
+///     download ─▶ back up ─▶ hold the services ─▶ back up the last writes ─▶ replace the volumes ─▶ load the dumps ─▶ start and watch
 ///
 /// Nothing changes before the hold. The hold is stored with the app, so no crash lets a service start on partial data.
 struct AppRestore: Sendable {
@@ -19,7 +21,6 @@ struct AppRestore: Sendable {
         case volumeCopy
         /// An app is restored as part of a cluster.
         case partOfCluster
-        case undo(to: RestorePoint)
     }
 
     let kind: Kind
@@ -30,22 +31,26 @@ struct AppRestore: Sendable {
     /// The app when the plan was made.
     let current: DesiredApp?
     var backup: BackupCatalog.Backup?
-    /// nil for an undo.
+    /// nil for a host path.
     var manifest: BackupManifest?
     /// The records to restore; nil if the app keeps its settings and secrets.
     var saved: SavedApp?
     /// The nodes that lack the room for both versions, and delete the current one first.
     var erasing: Set<String> = []
+    /// Whether this takes back the last restore, so that the next undo takes back the one before.
+    var isUndo = false
+    /// The plan for backing up what this replaces.
+    var undo = UndoBackup.Plan()
 
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
     var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
     var isVolumeCopy: Bool { if case .volumeCopy = kind { true } else { false } }
     var isCopy: Bool { if case .appCopy = kind { true } else { isVolumeCopy } }
-    /// For an undo: the point to return to.
-    var undone: RestorePoint? { if case .undo(let point) = kind { point } else { nil } }
-    /// Whether this undoes the restore that created the app.
-    var removesApp: Bool { undone.map { $0.includesSettings && $0.definition == nil } ?? false }
+    /// Whether this returns to a time when the app was not deployed.
+    var removesApp: Bool { current != nil && saved != nil && saved?.desired == nil }
+    /// Whether this returns to the state before an unfinished restore.
+    var isGivingUp: Bool { backup != nil && backup?.id == current?.restore?.undoBackup }
 
     // MARK: Checks
 
@@ -54,9 +59,14 @@ struct AppRestore: Sendable {
         try await checkTarget()
         if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
-        guard undone == nil else {
-            try await unchanged { try await perform(.findOriginals) }
-            return
+        if current?.restore != nil, !isCopy,
+            let empty = Set(store.volumesAwaitingDumps(of: plan.name)).subtracting(plan.volumes).min()
+        {
+            throw StellarError(
+                .failedPrecondition,
+                "an unfinished restore has emptied volume \(empty), and this backup lacks it. Restore a backup that has "
+                    + "it (see: \(Remedy("backups", "list", empty)))"
+            )
         }
         for node in plan.parts.keys.sorted() {
             do {
@@ -65,7 +75,7 @@ struct AppRestore: Sendable {
                 let wouldFit = (try? await perform(.checkRoom(discarding: true), on: [node])) != nil
                 guard wouldFit, mayDiscard else {
                     let advice =
-                        ", or add --discard-current to verify the backup and then delete the current data for good"
+                        ", or add --discard-current to verify the backup and then delete the current data before the download"
                     let problem = StellarError(of: error).message
                     throw StellarError(.resourceExhausted, "\(problem). Free some space\(wouldFit ? advice : "")")
                 }
@@ -83,7 +93,7 @@ struct AppRestore: Sendable {
                 "\(plan.name) was changed by another command, so nothing was restored; try again"
             )
         }
-        if let hold = latest?.restore, saved == nil, hold.source != source {
+        if let hold = latest?.restore, saved == nil, hold.source != source, !isGivingUp {
             throw StellarError(.failedPrecondition, hold.explanation)
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate(available: await apps.context.nodes().availableIDs) }
@@ -133,7 +143,7 @@ struct AppRestore: Sendable {
         }
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
         let isIntact = current?.restore == nil && reports.allSatisfy { [.ready, .deleted].contains($0.condition) }
-        guard current == nil || undone != nil || !isIntact && canLoadDumps else {
+        guard current == nil || !isIntact && canLoadDumps else {
             let advice =
                 isIntact
                 ? "To restore only the data: \(commands(restoring: Set(plan.volumes)))"
@@ -158,16 +168,16 @@ struct AppRestore: Sendable {
 
     private func downloadAndReplace() async throws {
         do {
-            let roomy = undone == nil ? Set(plan.parts.keys).subtracting(erasing) : []
-            try await unchanged {
+            let roomy = Set(plan.parts.keys).subtracting(erasing)
+            let previous = try await unchanged {
                 try await perform(.download, on: roomy)
                 try await perform(.verify, on: erasing)
+                let previous = try await UndoBackup(before: self)
                 try await perform(.check, on: roomy)
-                // The first reservation may have run out while the images were pulled.
-                if undone != nil { try await perform(.findOriginals) }
+                return previous
             }
             try Task.checkCancellation()
-            try await apps.withoutInterruption { try await replace() }
+            try await apps.withoutInterruption { try await replace(savedIn: previous) }
         } catch {
             await discard()
             throw error
@@ -175,19 +185,20 @@ struct AppRestore: Sendable {
         await discard()
     }
 
-    private func replace() async throws {
+    private func replace(savedIn previous: UndoBackup?) async throws {
         try await checkTarget()
-        var point = await restorePoint()
         var hold = RestoreHold(id: plan.attempt, source: source, services: affectedServices)
-        hold.copy = isCopy ? plan.name : undone == nil ? nil : current?.restore?.copy
+        hold.copy = isCopy ? plan.name : nil
         hold.backup = backup?.id
+        hold.undoBackup = previous?.id ?? current?.restore?.undoBackup
         hold.postponed = plan.loaders
+        if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
-        let canUndo = undone == nil && point != nil && point?.obstacle == nil
-        let undo =
-            canUndo
-            ? ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--undo"))" : ""
-        try await save(&point, at: point?.stage)
+        let wayBack = isGivingUp ? nil : hold.undoBackup
+        let advice =
+            wayBack.map {
+                ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--at", $0))"
+            } ?? ""
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
         do {
             if current != nil, !hold.services.isEmpty {
@@ -196,30 +207,35 @@ struct AppRestore: Sendable {
                 )
             }
             if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
-            try await save(&point, at: .replacing)
+            if let previous, current != nil { try await saveLastWrites(in: previous) }
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
             try await install()
             try await loadDumps(hold)
-            try await save(&point, at: .starting)
         } catch {
             try? await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
-            // Until something has changed, an undo would take back the previous restore.
-            let hasBegun = isHeld || point?.stage != .planned
-            throw unfinished(because: StellarError(of: error), advice: hasBegun ? undo : "")
+            throw unfinished(because: StellarError(of: error), advice: advice)
         }
-        var failure: StellarError?
-        do { if holdsApp { try await start() } } catch { failure = StellarError(of: error) }
-        if let failure, isHeld { throw unfinished(because: failure, advice: undo) }
-        if let undone { try await finishUndo(to: undone) }
-        if let failure { throw notWorking(because: failure, advice: undo) }
-        guard undone == nil else { return }
-        // Loading one volume's dump changed the settings only for a while, so its undo must not take back a later deploy.
-        if saved == nil, point?.result == point?.definition?.release.hash,
-            point?.secrets == apps.secrets.secrets(of: plan.name).versions
-        {
-            point?.includesSettings = false
+        do {
+            // An undo brings back the app's pointer too, so that the next undo goes further back.
+            let earlier = manifest?.state.desiredApp(named: plan.name)?.undoBackup
+            if holdsApp { try await start(undoneBy: isUndo || isGivingUp ? earlier : hold.undoBackup) }
+        } catch {
+            let cause = StellarError(of: error)
+            throw isHeld ? unfinished(because: cause, advice: advice) : notWorking(because: cause, advice: advice)
         }
-        try await save(&point, at: .finished)
+        if let wayBack { session.report(.with { $0.undoBackup = wayBack }) }
+    }
+
+    /// If this fails, going on is better than leaving the app stopped, as long as the trash gets those writes.
+    private func saveLastWrites(in previous: UndoBackup) async throws {
+        do {
+            try await perform(.waitUntilUnused)
+            try await previous.addLastWrites()
+        } catch  where erasing.isEmpty && !Task.isCancelled {
+            session.warn(
+                "backup \(previous.id) may lack the last writes, which stay in the trash for a day: \(StellarError(of: error).message)"
+            )
+        }
     }
 
     private var isHeld: Bool { apps.context.cache.current.apps[plan.name]?.restore != nil }
@@ -230,9 +246,8 @@ struct AppRestore: Sendable {
     }
 
     private func notWorking(because cause: StellarError, advice: String) -> StartFailure {
-        let done = undone == nil ? "the data of \(plan.name) is restored" : "the restore of \(plan.name) is undone"
-        var message = "\(done), but the app does not work: \(cause.message)"
-        if !isCopy, let then = undone?.definition ?? saved?.desired, then.isStuckOnMigratedData {
+        var message = "the data of \(plan.name) is restored, but the app does not work: \(cause.message)"
+        if !isCopy, let then = saved?.desired, then.isStuckOnMigratedData {
             message += ". A deploy had failed at that time. \(then.adviceToGoBack)"
         } else if advice.isEmpty {
             message += ". To find the cause: \(Remedy("why", plan.name))"
@@ -263,7 +278,7 @@ struct AppRestore: Sendable {
 
     /// Starts each service that has a dump, without its host names and ports, and loads the dump.
     private func loadDumps(_ initial: RestoreHold) async throws {
-        guard var hidden = plan.definition else { return }
+        guard var hidden = plan.definition, !plan.dumpedServices.isEmpty else { return }
         for index in hidden.app.services.indices {
             for setting in [DroppedSetting.hostNames, .ports] { setting.remove(&hidden.app.services[index]) }
         }
@@ -274,104 +289,21 @@ struct AppRestore: Sendable {
             try await apply(RestoreStep(definition: hidden, hold: hold, continuing: plan.attempt, reruns: plan.reruns))
             try await perform(.load(service: service))
         }
+        try await perform(.finishLoading)
     }
 
     /// Ends the hold, and watches the app as a deploy does.
-    private func start() async throws {
+    private func start(undoneBy undoBackup: String?) async throws {
         guard !removesApp else {
             try await apps.commands.run(.delete(plan.name), by: session.requester) { _ in }
-            return
+            // Removing an app makes the secrets that it ran with the current ones.
+            return try await write(saved?.currentSecrets(as: plan.name) ?? [])
         }
         let definition = plan.finalDefinition
         if (definition ?? current)?.assignment.entries.isEmpty == false { session.step("Starting \(plan.name)") }
-        let step = RestoreStep(definition: definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
+        var step = RestoreStep(definition: definition, hold: nil, continuing: plan.attempt, reruns: plan.reruns)
+        step.undoBackup = undoBackup
         try await apply(step, isWatched: true)
-    }
-
-    // MARK: Restore points
-
-    /// The point that an undo would return to.
-    func restorePoint() async -> RestorePoint? {
-        switch kind {
-        case .inPlace, .appCopy: break
-        case .volumeCopy, .partOfCluster: return nil
-        case .undo(let point): return point
-        }
-        let now = session.context.clock.unixSeconds
-        var point = RestorePoint(app: plan.name, id: plan.attempt, definition: current, now: now)
-        point.finished = current?.finishedServices(status: store.status) ?? []
-        point.secrets = apps.secrets.secrets(of: plan.name).versions
-        if var earlier = apps.context.cache.restorePoint(of: plan.name, now: now), isRetry(of: earlier) {
-            earlier.expiry = point.expiry
-            point = earlier
-        } else if current?.restore != nil {
-            point.obstacle = "the state before an earlier, unfinished restore is unknown"
-        }
-        // While a dump loads, the stored settings lack the host names and ports.
-        if saved != nil || plan.definition != nil { point.includesSettings = true }
-        let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
-        for volume in plan.volumes where !point.volumes.contains(where: { $0.id == volume }) {
-            let claim = catalog.claims(of: volume).first(where: \.hasData)
-            point.volumes.append(.init(id: volume, claim: claim))
-            guard claim != nil, let report = reports.first(where: { $0.volume == volume }) else { continue }
-            if report.condition == .conflict { point.obstacle = "volume \(volume) has no single primary to go back to" }
-            let wasMissing = report.condition == .unreachable && !report.holders.contains { $0.node == claim?.node }
-            if report.condition == .missing || wasMissing || report.isOnForgottenNode {
-                point.obstacle = "the earlier data of volume \(volume) is lost"
-            }
-        }
-        let erased = erasing.flatMap { plan.parts[$0]?.volumes ?? [] }.map(\.id).sorted()
-        if let replica = plan.dumpsWithoutVolumes.first, !isCopy {
-            point.obstacle = "the dump of \(replica) overwrites a database that is in none of the replaced volumes"
-        }
-        if !erased.isEmpty { point.obstacle = "the data and trash of \(erased.names) are deleted to make room" }
-        return point
-    }
-
-    /// Whether this is another attempt at a restore that has failed.
-    private func isRetry(of earlier: RestorePoint) -> Bool {
-        guard earlier.isUnfinished(for: current) else { return false }
-        guard current?.restore == nil, earlier.stage == .starting, !earlier.volumes.isEmpty else { return true }
-        guard saved != nil || earlier.volumes.contains(where: { plan.volumes.contains($0.id) }) else { return false }
-        // The operator has given up if all of its volumes are back from the trash.
-        let recovered = store.volumes(of: plan.name).filter { $0.status.role == .primary }.compactMap(
-            \.status.recovered
-        )
-        return !earlier.volumes.allSatisfy { $0.claim.map(recovered.contains) == true }
-    }
-
-    private func save(_ point: inout RestorePoint?, at stage: RestorePoint.Stage?) async throws {
-        guard let stage, let key = point?.key else { return }
-        point?.stage = stage
-        point?.result = apps.context.cache.current.apps[plan.name].map { latest in
-            (latest.restore?.id == plan.attempt ? plan.definition ?? latest : latest).release.hash
-        }
-        // The point of the last restore stays valid until this one changes something.
-        let older = stage == .planned ? [] : pointKeys.filter { $0 != key }
-        try await store.writeAndReplicate(
-            older.map(Tables.restorePoints.delete) + [Tables.restorePoints.put(point, at: key)]
-        )
-    }
-
-    private var pointKeys: [NestedKey<String>] { store.rows(in: Tables.restorePoints, under: plan.name).map(\.key) }
-
-    /// Moves the restored data that no volume has displaced to the trash, and deletes the point.
-    private func finishUndo(to point: RestorePoint) async throws {
-        // Removing an app makes the secrets that it ran with the current ones.
-        if removesApp { try await write(saved?.currentSecrets(as: plan.name) ?? []) }
-        for volume in point.volumes where catalog.exists(volume.id) {
-            let isNew = !plan.volumes.contains(volume.id)
-            let former = current?.volumes.primary(of: volume.id)?.node
-            guard isNew || former != nil && former != catalog.primary(of: volume.id)?.node else { continue }
-            do {
-                _ = try await apps.volumes(for: session.requester).delete("\(volume.id)", on: isNew ? nil : former)
-            } catch {
-                session.warn(
-                    "the restored data of \(volume.id) was not moved to the trash: \(StellarError(of: error).message)"
-                )
-            }
-        }
-        try await store.writeAndReplicate(pointKeys.map(Tables.restorePoints.delete))
     }
 
     // MARK: Steps
@@ -381,8 +313,7 @@ struct AppRestore: Sendable {
     private func unchanged<Result>(_ body: () async throws -> Result) async throws -> Result {
         do { return try await body() } catch {
             let cause = StellarError(of: error)
-            let action = undone == nil ? "restore" : "undo the restore of"
-            throw StellarError(cause.code, "cannot \(action) \(source), so nothing was changed: \(cause.message)")
+            throw StellarError(cause.code, "cannot restore \(source), so nothing was changed: \(cause.message)")
         }
     }
 
@@ -405,7 +336,7 @@ struct AppRestore: Sendable {
     private func perform(_ action: RestoreData.Action, on nodes: Set<String>? = nil) async throws -> [VolumeClaim] {
         var claims: [VolumeClaim] = []
         for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) where nodes?.contains(node) ?? true {
-            part.action = action
+            (part.action, part.isGivingUp) = (action, isGivingUp)
             claims += try await session.perform(part, on: node)
         }
         return claims

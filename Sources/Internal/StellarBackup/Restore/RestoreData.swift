@@ -15,24 +15,24 @@ struct RestoreData: BackupTask {
         case verify
         /// Permanently deletes the volumes' data.
         case erase
-        /// Checks that the node still has each ``Volume/original``, and reserves it.
-        case findOriginals
         case download
         /// Checks that `install` can start as soon as the replicas have stopped.
         case check
+        /// Waits until the runs of jobs have stopped too.
+        case waitUntilUnused
         /// Replaces the volumes, or with `isNew` creates them.
         case install(known: VolumeCatalog, isNew: Bool)
         /// Passes the dumps of a service to its running replicas.
         case load(service: String)
+        /// Records that all dumps are loaded.
+        case finishLoading
         case discard
     }
 
     struct Volume: Sendable, Codable {
         var id: VolumeID
-        /// The files to restore. Without them and without ``original``, the volume starts empty.
+        /// The files to restore. Without them, the volume starts empty.
         var saved: SavedVolume?
-        /// For an undo: the claim of the data to bring back.
-        var original: VolumeClaim?
     }
 
     private static let pollInterval = Duration.milliseconds(250)
@@ -47,6 +47,8 @@ struct RestoreData: BackupTask {
     var attempt: UInt64
     var volumes: [Volume] = []
     var dumps: [SavedDump] = []
+    /// Whether this gives up an unfinished restore. A volume that it has not replaced then stays, with its last writes.
+    var isGivingUp = false
     var action = Action.download
 
     private var tokenPrefix: String { "restore-\(app)." }
@@ -54,9 +56,7 @@ struct RestoreData: BackupTask {
 
     /// - Returns: the new claims.
     func run(in session: BackupSession) async throws -> [VolumeClaim] {
-        guard Name.problem(with: app) == nil,
-            volumes.allSatisfy({ $0.id.app == app && $0.original?.volume ?? $0.id == $0.id })
-        else {
+        guard Name.problem(with: app) == nil, volumes.allSatisfy({ $0.id.app == app }) else {
             throw StellarError(.invalidArgument, "invalid restore request")
         }
         let context = session.context
@@ -66,7 +66,7 @@ struct RestoreData: BackupTask {
         case .erase:
             try await waitUntilUnused(context)
             try await context.reconciler.volumes.erase(volumes.map(\.id), of: app, by: session.requester)
-        case .findOriginals: try await findOriginals(context)
+        case .waitUntilUnused: try await waitUntilUnused(context)
         case .download: try await context.stagingLock.withLock(app) { try await download(in: session) }
         case .check: try await check(context)
         case .install(let known, let isNew):
@@ -75,6 +75,7 @@ struct RestoreData: BackupTask {
             }
         case .load(let service):
             for dump in dumps where dump.replica.service == service { try await load(dump, in: session) }
+        case .finishLoading: try await context.reconciler.volumes.finishLoading(volumes.map(\.id), of: app)
         case .discard: await context.volumes.discardStaging(token: token)
         }
         return []
@@ -136,17 +137,6 @@ struct RestoreData: BackupTask {
 
     // MARK: Replacing volumes
 
-    private func findOriginals(_ context: BackupContext) async throws {
-        for claim in volumes.compactMap(\.original) {
-            guard try await !context.reconciler.volumes.reserveData(of: claim) else { continue }
-            throw StellarError(
-                .notFound,
-                "\(context.own) no longer has the earlier data of volume \(claim.volume). To restore another backup, see: \(Remedy("backups", "list"))"
-            )
-        }
-        try await checkNoRuns(context)
-    }
-
     private func check(_ context: BackupContext) async throws {
         try await checkNoRuns(context)
         guard try await context.host.disk.stagingTokens().contains(token) else {
@@ -182,25 +172,17 @@ struct RestoreData: BackupTask {
         try await waitUntilUnused(context)
         var claims: [VolumeClaim] = []
         for volume in volumes {
-            if let original = volume.original {
-                try await discardDownloads(context)
-                claims.append(
-                    try await context.reconciler.volumes.recover(
-                        original,
-                        known: known.claims(of: volume.id),
-                        by: requester
-                    )
-                )
-                continue
-            }
             let claim = try await context.reconciler.volumes.restore(
                 volume.id,
                 from: volume.saved == nil ? .empty : .staged(token: token),
                 known: known.claims(of: volume.id),
                 isNew: isNew,
-                needsAdmin: volume.saved?.status.needsAdmin ?? false,
+                keeping: isGivingUp ? volume.saved?.status.claim : nil,
                 by: requester
-            )
+            ) { status in
+                status.needsAdmin = status.needsAdmin || volume.saved?.status.needsAdmin == true
+                status.awaitsDump = volume.saved?.status.awaitsDump ?? !dumps.isEmpty
+            }
             claims.append(claim)
         }
         return claims

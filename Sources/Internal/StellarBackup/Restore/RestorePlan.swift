@@ -130,25 +130,6 @@ struct RestorePlan: Sendable {
         for dump in dumps { add(dump, in: definition) }
     }
 
-    /// Returns to the state before a restore.
-    mutating func undo(to point: RestorePoint, replacing current: DesiredApp?, volumes: VolumeCatalog) throws {
-        let app = (point.includesSettings ? point.definition : current)?.app
-        for volume in point.volumes {
-            let now = volumes.primary(of: volume.id)
-            if let node = volume.claim?.node {
-                input.homes[volume.id] = node
-                self[node].volumes.append(.init(id: volume.id, original: volume.claim))
-            } else if let node = now?.node, app?.services(using: volume.id).isEmpty == false {
-                self[node].volumes.append(.init(id: volume.id))
-            }
-        }
-        guard point.includesSettings, let old = point.definition else { return }
-        try keep(old, replacing: current, finished: point.finished, loading: [])
-    }
-
-    /// Gives the app other versions of its secrets.
-    mutating func pinSecrets(to versions: [String: String]) { definition?.release.pinSecrets(to: versions) }
-
     /// Leaves out the dumps, and stops the app so that it does not serve without their data.
     mutating func keepOnlyFiles() {
         definition = finalDefinition
@@ -173,11 +154,6 @@ struct RestorePlan: Sendable {
         loading dumped: [String]
     ) throws {
         var desired = copy(of: old, replacing: current)
-        // Undoing a restore that left the group brings the whole app back.
-        if old.group != desired.group {
-            desired.group = old.group
-            desired.assignment = old.assignment
-        }
         loaders = desired.keepOverrides(of: current, loading: dumped)
         reruns = old.servicesAwaitingSteps
         for service in finished.sorted() { skipFinished(service, in: &desired) }

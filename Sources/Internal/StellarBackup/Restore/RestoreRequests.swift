@@ -4,28 +4,65 @@ import StellarOrchestrator
 import StellarState
 import StellarStore
 import StellarSystem
+import SwiftProtobuf
 
 // Turns each kind of request into an `AppRestore`. Nothing here changes the cluster.
 extension BackupSession {
-    /// Plans a restore or an undo, makes its checks, and reports the plan.
+    /// Plans a restore, makes its checks, and reports the plan.
     ///
-    /// - Parameter planned: the backup of the plan that the user has confirmed, so that it is not read again.
-    func prepare(_ request: BackupRestoreRequest, planned: ChosenBackup? = nil) async throws -> AppRestore {
+    /// - Parameters:
+    ///   - planned: the backup of the plan that the user has confirmed, so that it is not read again.
+    ///   - isDryRun: whether to plan without a backup of the current state if none can be made. A real run fails instead.
+    func prepare(
+        _ request: BackupRestoreRequest,
+        planned: ChosenBackup? = nil,
+        isDryRun: Bool = false
+    ) async throws -> AppRestore {
+        async let obstacle = obstacleToBackup(request, isTested: isDryRun)
         var restore: AppRestore
         if let path = NodePath(request.name) {
             restore = try await self.restore(ofHostPath: path, request)
         } else {
-            let names = try RestoreNames(request)
-            restore =
-                request.undo
-                ? try await undo(of: names.app, volume: names.volume)
-                : try await self.restore(names, request, planned: planned)
+            restore = try await self.restore(try RestoreNames(request), request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
+        restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
         var event = BackupEvent()
         event.plan = await restore.summary()
         report(event)
         return restore
+    }
+
+    /// Why the current state cannot be backed up; nil if it can.
+    private func obstacleToBackup(_ request: BackupRestoreRequest, isTested: Bool) async -> String? {
+        if request.noBackup { return "you chose to skip its backup" }
+        do {
+            try context.checkMayWrite()
+            try context.checkNoRotation(since: context.settings())
+            if isTested, request.newName.isEmpty { try await repository.testWriting() }
+            return nil
+        } catch {
+            let cause = StellarError(of: error)
+            // A real run waits for a lock.
+            return cause.code == .aborted ? nil : cause.message
+        }
+    }
+
+    /// Brings back an app's pushed images, and changes nothing else.
+    func restoreImages(_ request: BackupRestoreRequest, isDryRun: Bool) async throws {
+        let names = try RestoreNames(request)
+        let chosen = try await chooseBackup(for: names, at: request.at, isDeployed: true)
+        let needed = chosen.manifest.state.neededImages
+        let images = needed.pushed.filter { needed.users(of: $0).contains(names.app) }
+        guard !images.isEmpty else {
+            throw StellarError(.notFound, "\(chosen.backup.title) has no pushed images of \(names.app)")
+        }
+        var event = BackupEvent()
+        event.plan.backup = chosen.backup.id
+        event.plan.time.seconds = chosen.backup.time
+        event.plan.changes = images.map { "Image \($0) comes back." }.sorted()
+        report(event)
+        if !isDryRun { try await restoreImages(of: names.app, from: chosen.manifest) }
     }
 
     /// Restores an app in a cluster that has none of the old nodes. A removed app only gets its volumes and secrets back.
@@ -49,7 +86,8 @@ extension BackupSession {
         planned: ChosenBackup?
     ) async throws -> AppRestore {
         let current = await context.apps.commands.latest(names.target?.app ?? names.name)
-        guard let at = request.beforeDeploy ? current?.deployBackup : request.at else {
+        let selection = request.undo ? try undoBackup(of: current, named: names.app, planned: request.at) : request.at
+        guard let at = request.beforeDeploy ? current?.deployBackup : selection else {
             throw StellarError(
                 .notFound,
                 "no backup was made in this cluster for the last deploy of \(names.app). To go back to another one: "
@@ -60,18 +98,24 @@ extension BackupSession {
             if let planned { planned } else { try await chooseBackup(for: names, at: at, isDeployed: current != nil) }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
-        if let volume = names.volume, let target = names.target {
+        if let subject = backup.beforeRestore, VolumeID(subject) != nil,
+            request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
+        {
+            restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
+        } else if let volume = names.volume, let target = names.target, !request.undo {
             restore = try await self.restore(of: volume, as: target, from: manifest, current: current)
         } else {
             let isPartial = !backup.apps.contains(names.app)
-            let kind: AppRestore.Kind = names.name == names.app ? .inPlace : .appCopy
+            let isCopy = !request.newName.isEmpty
             restore = try await self.restore(
-                kind,
+                isCopy ? .appCopy : .inPlace,
                 ofApp: names.app,
-                as: names.name,
+                as: isCopy ? names.name : names.app,
                 from: manifest,
-                isPartial: isPartial
+                isPartial: isPartial || !backup.missing.isEmpty && backup.beforeRestore != nil
             )
+            // This was made before a restore brought a removed app back.
+            if backup.beforeRestore != nil { restore.saved = try SavedApp(names.app, in: manifest) }
         }
         if request.beforeDeploy, let place = restore.dataLeftAsItIs.first {
             throw StellarError(
@@ -81,8 +125,29 @@ extension BackupSession {
             )
         }
         restore.backup = backup
+        restore.isUndo = request.undo
         restore.plan.warnings += chosen.skipped
         return restore
+    }
+
+    /// The id of the backup that undoes an app's last restore.
+    ///
+    /// - Parameter planned: the id that the user has confirmed, or empty.
+    private func undoBackup(of current: DesiredApp?, named app: String, planned: String) throws -> String {
+        // An interrupted undo is repeated. Any other unfinished restore is given up.
+        let hold = current?.restore.flatMap { $0.backup == current?.undoBackup ? nil : $0 }
+        guard let id = hold == nil ? current?.undoBackup : hold?.undoBackup else {
+            throw StellarError(
+                .notFound,
+                "\(app) has no restore to undo, or no backup was made before it. To go back to a backup: "
+                    + "\(Remedy("backups", "restore", app, "--at", "ID")) (see: \(Remedy("backups", "list", app)))"
+                    + (current?.restore == nil ? "" : ". To give up, and remove the app: \(Remedy("rm", app))")
+            )
+        }
+        guard planned.isEmpty || planned == id else {
+            throw StellarError(.aborted, "\(app) was restored by another command, so nothing was changed; try again")
+        }
+        return id
     }
 
     /// Reads the catalog, and returns the backups that a restore in this cluster can use. Oldest first.
@@ -104,14 +169,15 @@ extension BackupSession {
         var skipped: [String] = []
         var failing: ChosenBackup?
         let abandoned = catalog.backups.last {
-            at.isEmpty && $0.apps.contains(app) && catalog.isAbandoned($0) && !candidates.contains($0)
+            at.isEmpty && $0.apps.contains(app) && $0.beforeRestore == nil && catalog.isAbandoned($0)
+                && !candidates.contains($0)
         }
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
             let manifest = try await repository.manifest(of: backup)
             let volumes = manifest.savedVolumes.filter { $0.app == app }
             let desired = manifest.state.desiredApp(named: app)
-            guard desired != nil || !volumes.isEmpty else { continue }
+            guard desired != nil || !volumes.isEmpty || backup.beforeRestore != nil else { continue }
             let contents = SavedParts(backup: backup, volumes: volumes, hasSettings: desired != nil)
             if let reason = contents.reasonToSkip(for: names, isNamed: backup.id == at, isDeployed: isDeployed) {
                 skipped.append("\(backup.title) \(reason)")
@@ -194,18 +260,8 @@ extension BackupSession {
         }
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
         let files = manifest.volumes.first { $0.status.volume == volume }
-        if let current, target == volume {
-            // An interrupted attempt has left the app without its rollout, host names and ports.
-            let point = context.apps.context.cache.restorePoint(of: target.app, now: context.clock.unixSeconds)
-            let settings = current.restore == nil ? current : point?.definition ?? current
-            if files == nil {
-                try plan.add(
-                    manifest.dumps(thatFill: volume),
-                    to: settings,
-                    replacing: current,
-                    finished: current.finishedServices(status: context.apps.context.store.status)
-                )
-            }
+        if let current, target == volume, files == nil || current.restore?.settings != nil {
+            try keepSettings(of: current, in: &plan, loading: files == nil ? manifest.dumps(thatFill: volume) : [])
         }
         if let files { try plan.add(files, as: target, in: current) }
         guard plan.volumes.contains(target) else {
@@ -226,53 +282,30 @@ extension BackupSession {
         return restore
     }
 
-    private func undo(of app: String, volume: VolumeID?) async throws -> AppRestore {
-        let apps = context.apps
-        let current = await apps.commands.latest(app)
-        let advice =
-            "To go back to a backup: \(Remedy("backups", "restore", app, "--at", "ID")) (see: \(Remedy("backups", "list")))"
-            + (current?.restore == nil ? "" : ". To give up, and deploy the app afresh: \(Remedy("rm", app))")
-        guard let point = apps.context.cache.restorePoint(of: app, now: context.clock.unixSeconds) else {
-            throw StellarError(
-                .notFound,
-                "\(app) has no restore to undo: a restore can be undone once, within 24 hours. \(advice)"
-            )
-        }
-        if let volume, !point.volumes.contains(where: { $0.id == volume }) {
-            throw StellarError(
-                .notFound,
-                "the last restore of \(app) did not replace \(volume). To get its data from the trash: \(Remedy("volumes", "undelete", volume))"
-            )
-        }
-        if let obstacle = point.obstacle {
-            throw StellarError(.failedPrecondition, "the restore of \(app) cannot be undone: \(obstacle). \(advice)")
-        }
-        let catalog = apps.context.cache.volumeCatalog(of: app)
-        try point.checkVolumesStayTogether(in: point.includesSettings ? point.definition : current, catalog)
-        let input = try await context.placementInput(restoring: point.definition?.app ?? App(name: app))
+    /// Restores the backup that preceded the restore of a volume. The app keeps its settings and secrets.
+    private func restore(
+        volumesOf manifest: BackupManifest,
+        after source: String,
+        in app: String,
+        current: DesiredApp?
+    ) async throws -> AppRestore {
+        let input = try await context.placementInput(restoring: current?.app ?? App(name: app))
         var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input, policy: context.policy)
-        try plan.undo(to: point, replacing: current, volumes: catalog)
-        let secrets = apps.secrets.secrets(of: app)
-        let stored = point.secrets.filter { secrets.value(of: $0.key, version: $0.value) != nil }
-        for name in (plan.definition?.app.secretVersions ?? [:]).keys.sorted() where stored[name] == nil {
-            guard let version = secrets.versions[name] else {
-                throw StellarError(
-                    .failedPrecondition,
-                    "secret \(name) was deleted; set it first: \(Remedy("secrets", "set", "\(app).\(name)"))"
-                )
-            }
-            plan.pinSecrets(to: [name: version])
-            plan.warnings.append("secret \(name) keeps its current value, because the earlier one was deleted")
+        if let current, current.restore?.settings != nil { try keepSettings(of: current, in: &plan, loading: []) }
+        for volume in manifest.volumes where volume.status.volume.app == app {
+            try plan.add(volume, as: volume.status.volume, in: current)
         }
-        var restore = AppRestore(
-            kind: .undo(to: point),
-            session: self,
-            plan: plan,
-            source: current?.restore?.source ?? app,
-            current: current
-        )
-        if point.includesSettings { restore.saved = SavedApp(secretVersions: stored) }
+        var restore = AppRestore(kind: .inPlace, session: self, plan: plan, source: source, current: current)
+        restore.manifest = manifest
         return restore
+    }
+
+    /// Plans to restart the app as it is deployed, with the host names and ports that an interrupted attempt has taken away.
+    private func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
+        var settings = current
+        settings.release.app = current.restore?.settings ?? current.release.app
+        let finished = current.finishedServices(status: context.apps.context.store.status)
+        try plan.add(dumps, to: settings, replacing: current, finished: finished)
     }
 }
 
@@ -302,7 +335,7 @@ private struct SavedParts {
             let advice = "; to restore what it has (\(volumes.names)), add --at \(backup.id)"
             return "does not have all of \(names.app)" + (volumes.isEmpty ? "" : advice)
         }
-        if hasSettings || isDeployed && isNamed { return nil }
+        if hasSettings || isDeployed && isNamed || backup.beforeRestore != nil { return nil }
         return "was made after \(names.app) was removed; to use it, restore its volumes (\(volumes.names)) and deploy"
     }
 }
@@ -345,27 +378,14 @@ private struct RestoreNames {
             )
         }
         let choosesBackup = !request.at.isEmpty || !request.newName.isEmpty
-        guard !request.undo || !(choosesBackup || request.discardCurrent || request.beforeDeploy) else {
-            throw StellarError(.invalidArgument, "--undo cannot be combined with --at, --as or --discard-current")
+        guard !request.undo || request.newName.isEmpty && !request.beforeDeploy else {
+            throw StellarError(.invalidArgument, "--undo cannot be combined with --as")
+        }
+        guard !request.images || volume == nil && request.newName.isEmpty && !request.undo else {
+            throw StellarError(.invalidArgument, "--images needs the name of an app, without --as or --undo")
         }
         guard !request.beforeDeploy || !choosesBackup && volume == nil else {
             throw StellarError(.invalidArgument, "the backup of a deploy is restored in place, for the whole app")
-        }
-    }
-}
-
-extension RestorePoint {
-    /// Throws if a volume would come back on one node, while another that it is tied to has moved.
-    fileprivate func checkVolumesStayTogether(in desired: DesiredApp?, _ catalog: VolumeCatalog) throws {
-        for claim in volumes.compactMap(\.claim) {
-            let others = Set(desired?.volumes(tiedTo: claim.volume) ?? []).subtracting(volumes.map(\.id))
-            guard let node = claim.node, let moved = others.filter({ catalog.homes[$0] ?? node != node }).min() else {
-                continue
-            }
-            throw StellarError(
-                .failedPrecondition,
-                "the earlier data of \(claim.volume) is on \(node). Move back first: \(Remedy("volumes", "move", moved, "--to", node))"
-            )
         }
     }
 }

@@ -41,11 +41,12 @@ extension BackupCatalog {
 
     func isDuplicate(_ series: Int64) -> Bool { !duplicates(among: [series]).isEmpty }
 
-    /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first.
+    /// A cluster's own backups, and those that its predecessors made before it was restored. Oldest first. Leaves out
+    /// the backups that preceded a restore.
     func history(of series: Int64) -> [Backup] {
         let duplicates = duplicates()
         return backups.filter { (backup: Backup) -> Bool in
-            guard !isAbandoned(backup, for: series) else { return false }
+            guard backup.beforeRestore == nil, !isAbandoned(backup, for: series) else { return false }
             guard backup.series < series else { return backup.series == series }
             return backup.time <= series && !duplicates.contains(backup.series)
         }

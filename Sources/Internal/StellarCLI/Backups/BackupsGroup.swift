@@ -108,8 +108,8 @@ struct BackupsRestore: Verb {
         abstract: "Restore an app or a volume from a backup.",
         usage: "sctl [global options] backups restore <name> [--at <backup>] [--as <name>] [options]",
         discussion: """
-            Shows a plan, and asks first. The app keeps running while its data is downloaded, and restarts with that \
-            data. Stopped services stay stopped. The command exits with 0 only if the app then works.
+            Shows a plan, and asks first. The app keeps running while the backup is downloaded and its current state \
+            is backed up. It then restarts with the restored data. Stopped services stay stopped. The command exits with 0 only if the app then works.
 
             A copy under another name has no host names, published ports or schedules. To restore a \
             whole cluster, see 'sctl cluster init'.
@@ -133,21 +133,26 @@ struct BackupsRestore: Verb {
     var at: String?
     @Option(name: .customLong("as"), help: ArgumentHelp("Restore a copy under this name.", valueName: "name"))
     var newName: String?
-    @Flag(help: "Return the app's data, settings and secrets to their state before its last restore.") var undo = false
-    @Flag(help: "If the disk has no room for both, verify the backup and delete the current data. This has no undo.")
+    @Flag(help: "Go back to the state before the app's last restore. Repeat it to go back further.") var undo = false
+    @Flag(help: "Don't back up the current state first.") var noBackup = false
+    @Flag(help: "If the disk has no room for both, verify the backup and delete the current data before the download.")
     var discardCurrent = false
+    @Flag(help: "Restore only the app's pushed images, and leave it running.") var images = false
     @Flag(help: "Only show the plan.") var dryRun = false
     @Flag(name: .shortAndLong, help: "Replace the current data without asking.") var yes = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func validate() throws {
         if at == "" || newName == "" { throw ValidationError("--at and --as cannot be empty") }
+        if undo, at != nil { throw ValidationError("--undo cannot be combined with --at") }
     }
 
     func run() async throws {
         let name = try await resolver(project).backupEntry(name, for: .change)
         var request = BackupRestoreRequest.with { ($0.name, $0.at, $0.newName) = (name, at ?? "", newName ?? "") }
-        (request.undo, request.discardCurrent) = (undo, discardCurrent)
+        (request.undo, request.noBackup, request.discardCurrent, request.images) = (
+            undo, noBackup, discardCurrent, images
+        )
         try await restore(request, isConfirmed: yes, isDryRun: dryRun)
     }
 }

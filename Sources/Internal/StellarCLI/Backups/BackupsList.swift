@@ -82,12 +82,13 @@ struct BackupsList: Verb {
 
     private func status(of backup: BackupInfo) -> String {
         if backup.abandoned { return "abandoned" }
+        if !backup.beforeRestore.isEmpty { return "before restore" }
         if backup.complete { return "complete" }
         return !backup.scope.isEmpty && backup.missing.isEmpty ? "one app" : "partial"
     }
 
     private func contents(of backups: [BackupInfo]) -> String {
-        let rows = backups.filter { name != nil || !$0.abandoned }.flatMap { backup in
+        let rows = backups.filter { name != nil || !$0.abandoned && $0.beforeRestore.isEmpty }.flatMap { backup in
             backup.parts.map { (part: $0, backup: backup) }
         }
         var table = Table(["NAME", "KIND", "SIZE", name == nil ? "LATEST" : "BACKUP", "AGE"], minimumWidth: 0)

@@ -74,7 +74,7 @@ struct PeerVolumesService: Sendable {
         by requester: Requester,
         progress: @escaping VolumeProgressHandler
     ) async throws -> [StoreEntry] {
-        guard [.delete, .purge].contains(request.action) else {
+        guard [.delete(isPermanent: true), .purge].contains(request.action) else {
             return try await node.perform(request, by: requester, progress)
         }
         return try await reserve.use(isLimited: !requester.apps.isEmpty) {

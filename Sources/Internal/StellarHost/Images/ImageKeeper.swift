@@ -95,16 +95,14 @@ package final class ImageKeeper: PullSettings {
         try? await runtime.markResolved(Set(names))
     }
 
-    /// The images of the apps' current revisions, of the deploys in progress, and of the restore points.
+    /// The images of the apps' current revisions, and of the deploys in progress.
     private func activeUsage() -> ImageUsage {
         var usage = ImageUsage()
         let cache = exchange.cache.current
         var specs = store.pendingCommands(on: store.machines, cache).compactMap {
             $1.command.spec(given: cache.apps[$0])
         }
-        for desired in Array(cache.apps.values) + store.rows(in: Tables.restorePoints).compactMap(\.value.definition) {
-            specs += desired.releases.flatMap(\.specs)
-        }
+        specs += cache.apps.values.flatMap(\.releases).flatMap(\.specs)
         for app in specs { usage.add(app) }
         return usage
     }

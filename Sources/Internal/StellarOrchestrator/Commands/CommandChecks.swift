@@ -164,13 +164,11 @@ struct CommandChecks {
         let catalog = context.cache.volumeCatalog(of: next.app.name)
         try next.checkVolumesAreTogether(catalog, previous: previous)
         guard !allowsEmpty else { return }
-        if previous == nil, let point = context.cache.restorePoint(of: next.app.name, now: context.clock.unixSeconds),
-            point.stage == .replacing, point.volumes.contains(where: { catalog.exists($0.id) })
-        {
+        if previous == nil, let volume = context.store.volumesAwaitingDumps(of: next.app.name).first {
             throw AppError(
                 .failedPrecondition,
-                "a restore of \(point.app) did not finish, so its volumes may be empty. Run it again, or undo it: "
-                    + "\(Remedy("backups", "restore", point.app, "--undo")). To use the volumes as they are, add --allow empty-volumes"
+                "a restore did not finish, so volume \(volume) may be empty. Restore a backup (see: "
+                    + "\(Remedy("backups", "list", volume.app))). To use the volume as it is, add --allow empty-volumes"
             )
         }
         try next.checkKeepsData(

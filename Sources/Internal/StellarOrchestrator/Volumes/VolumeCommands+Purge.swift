@@ -46,7 +46,7 @@ extension VolumeCommands {
                     + "\(holders.isEmpty ? "" : alternative). To continue, add --yes"
             )
         }
-        if !holders.isEmpty { _ = try await delete(name, on: node) }
+        if !holders.isEmpty { _ = try await delete(name, on: node, isPermanent: true) }
         try await emptyTrash(of: volume, on: nodes)
         return nodes
     }

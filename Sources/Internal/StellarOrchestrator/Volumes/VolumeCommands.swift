@@ -330,10 +330,8 @@ package struct VolumeCommands: Sendable {
             "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
         }
         // The later attempts of a failed restore put only their own, incomplete data in the trash.
-        let point = VolumeID(name).flatMap { context.cache.restorePoint(of: $0.app, now: context.clock.unixSeconds) }
-        let original = items.first { point?.stage == .replacing && point?.needs($0.item.status) == true }
-        let newest = items.max { $0.item.hasOlderData(than: $1.item) }
-        guard let volume = VolumeID(name), let (node, found) = original ?? newest
+        let whole = items.filter { !$0.item.status.awaitsDump }.nonEmpty ?? items
+        guard let volume = VolumeID(name), let (node, found) = whole.max(by: { $0.item.hasOlderData(than: $1.item) })
         else {
             throw AppError(
                 .notFound,
@@ -440,8 +438,9 @@ package struct VolumeCommands: Sendable {
     /// Moves a volume's data to the trash.
     ///
     /// - Parameter node: nil deletes the volume with all of its copies. Otherwise only that node's copy or diverged data is deleted.
+    /// - Parameter isPermanent: whether the user has agreed to lose the data. Otherwise the trash must have room for it.
     /// - Returns: one outcome for each node.
-    package func delete(_ name: String, on node: String?) async throws -> [Outcome] {
+    package func delete(_ name: String, on node: String?, isPermanent: Bool = false) async throws -> [Outcome] {
         let report = try await report(named: name)
         let volume = report.volume
         guard volume.description == name else {
@@ -457,7 +456,7 @@ package struct VolumeCommands: Sendable {
             do { try await context.store.write([tombstone.write]) } catch { throw AppError(of: error) }
             context.cache.refresh(volume.app)
         }
-        for node in remaining { try await perform(.delete, [volume], on: node) { _ in } }
+        for node in remaining { try await perform(.delete(isPermanent: isPermanent), [volume], on: node) { _ in } }
         return nodes.map { Outcome(volumes: [volume], node: $0) }
     }
 

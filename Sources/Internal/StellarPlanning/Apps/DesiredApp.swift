@@ -51,6 +51,8 @@ package struct DesiredApp: StoredValue {
     package var restore: RestoreHold?
     /// The id of the backup that was made before the last deploy; nil if none was.
     package var deployBackup: String?
+    /// The id of the backup that was made before the last restore that has not been undone; nil if none was.
+    package var undoBackup: String?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         release = Release(app: app, images: images)

@@ -234,6 +234,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         let isNewVersion =
             isDeployOrUpdate && current?.deployBackup != nil && next?.release.hash != current?.release.hash
         next?.deployBackup = isNewVersion ? current?.backupOfUnfinishedDeploy : current?.deployBackup
+        next?.undoBackup = current?.undoBackup
+        if case .restore(_, let step) = self, endsRestore { next?.undoBackup = step.undoBackup }
         next?.command = summary(given: current)
         return next
     }

@@ -10,6 +10,8 @@ package struct RestoreStep: Sendable, Hashable, Codable {
     package var attempt: UInt64?
     /// The services whose jobs or `pre_start` steps run. The results of the others are in the restored data.
     var reruns: Set<String>
+    /// In the last step: the app's new ``DesiredApp/undoBackup``.
+    package var undoBackup: String?
 
     package init(definition: DesiredApp?, hold: RestoreHold?, continuing attempt: UInt64?, reruns: Set<String> = []) {
         self.definition = definition

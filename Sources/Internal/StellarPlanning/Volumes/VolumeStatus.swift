@@ -48,8 +48,8 @@ package struct VolumeStatus: StoredValue {
     @OmittedIfEmpty package var upgrades: [String: Upgrade] = [:]
     /// For a primary: how long its containers were last frozen for a copy or a backup.
     package var lastFreezeMilliseconds: UInt32?
-    /// If this data came back from the trash: the claim that it had before, by which the undo of a restore finds it.
-    package var recovered: VolumeClaim?
+    /// Whether a restore has emptied the volume for a dump, and has not finished loading it.
+    @OmittedIfEmpty package var awaitsDump = false
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim

@@ -172,9 +172,8 @@ package struct AppSecrets {
         }
         let stored = store.rows(in: Tables.secretValues, under: app)
         let specs = store.liveReleases(of: app)?.flatMap(\.specs)
-        let undoable = store.rows(in: Tables.restorePoints, under: app).map(\.value.secrets)
         let pinned = (specs ?? []).flatMap(\.services).map(\.secretVersions)
-        let needed = Set(([versions] + undoable + pinned).joined().map { "\($0.key)/\($0.value)" })
+        let needed = Set(([versions] + pinned).joined().map { "\($0.key)/\($0.value)" })
         let expired = stored.filter {
             specs != nil && !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
         }

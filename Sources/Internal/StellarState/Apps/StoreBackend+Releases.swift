@@ -18,7 +18,6 @@ extension StoreBackend {
         }
         add(entries(in: Tables.rollouts, prefix: app + "/"), of: Tables.rollouts, \.releases)
         add(entries(in: Tables.history, under: app), of: Tables.history) { [$0.release] }
-        add(entries(in: Tables.restorePoints, under: app), of: Tables.restorePoints) { $0.definition?.releases ?? [] }
         // An override can pin a secret that none of the records has.
         return releases.map { $0 + ((try? records(of: app)?.merged())?.releases ?? []) }
     }

@@ -29,7 +29,7 @@ package enum Tables {
         revisionKey.layout,
         bearerTokens.layout, dashboardHost.layout, clusterRestore.layout, sshAddresses.layout,
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
-        crashLoops.layout, serverErrors.layout, restorePoints.layout,
+        crashLoops.layout, serverErrors.layout,
         backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
         retirements.layout, reinstatements.layout, backupPreferences.layout,
     ]
@@ -262,13 +262,6 @@ package enum Tables {
     }
 
     // MARK: Backups
-
-    /// By app and id.
-    package static let restorePoints: Table<NestedKey<String>, RestorePoint> = accessTable(
-        "restore-point/",
-        codec: .json,
-        isCached: true
-    )
 
     package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
     /// Its key does not start with `backup-`, because backups leave those records out.

@@ -42,4 +42,9 @@ extension StoreBackend {
                 .keys
         )
     }
+
+    /// The app's volumes that a restore has emptied, and has not filled again.
+    package func volumesAwaitingDumps(of app: String) -> [VolumeID] {
+        volumes(of: app).filter { $0.status.role == .primary && $0.status.awaitsDump }.map(\.id).sorted()
+    }
 }

@@ -150,6 +150,7 @@ package struct VolumeReport: Sendable {
             return "\(holder.node) has diverged data for volume \(volume)\(origin), "
                 + "which may contain writes that the primary lacks. \(effect)"
                 + "\(sizeHint). To save the diverged data: \(Remedy("volumes", "export", volume, "--node", holder.node)). "
+                + "To use it instead: \(Remedy("volumes", "promote", volume, "--node", holder.node)). "
                 + "To delete it: \(Remedy("volumes", "delete", volume, "--node", holder.node))"
         }
         return warnings + [standbyWarning(standby, now: now)].compactMap(\.self)

@@ -8,8 +8,8 @@ package struct VolumeRequest: StoredValue {
         /// Creates empty volumes, which must not exist yet.
         case create
         /// Moves the node's data of the volumes to the node's trash. If that data is the primary, the volume itself is
-        /// deleted.
-        case delete
+        /// deleted. Unless the deletion is permanent, it fails if the disk is too full to keep a trash.
+        case delete(isPermanent: Bool)
         /// Permanently deletes the volumes' data in the node's trash.
         case purge
         case rename(to: VolumeID)

@@ -1,0 +1,152 @@
+import StellarAgent
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import StellarStore
+
+/// The backup of the data, secrets and release that a restore replaces. Restoring it undoes that restore.
+///
+/// It is made while the app runs, and gets the last writes once the app has stopped. Volumes are saved as files, even those that
+/// other backups replace with a dump, because the database may be too damaged for a dump. All attempts at one restore share
+/// one backup, so it always has the state before the first attempt.
+struct UndoBackup: Sendable {
+    struct Plan: Sendable {
+        /// Whether to make a backup.
+        var isMade = false
+        /// The volumes to save, by node.
+        var volumes: [String: [VolumeID]] = [:]
+        /// The node of each replica that can dump a database outside the volumes.
+        var dumps: [ContainerID: String] = [:]
+        /// What the restore replaces, but the backup will lack, and why.
+        var gaps: [String] = []
+    }
+
+    private let session: BackupSession
+    private let plan: Plan
+    private let excluded: [VolumeID: [String]]
+    private var backup: BackupCatalog.Backup
+    private var manifest: BackupManifest
+
+    var id: String { backup.id }
+
+    /// Makes the backup; nil if the restore's plan has none.
+    init?(before restore: AppRestore) async throws {
+        guard restore.undo.isMade else { return nil }
+        let (context, app) = (restore.session.context, restore.plan.name)
+        (session, plan) = (restore.session, restore.undo)
+        excluded = BackupPlan.exclusions(in: plan.volumes.values.joined(), of: restore.current?.app)
+        session.step("Backing up the current state of \(app)")
+        do {
+            let (settings, catalog) = (try context.settings(), try await session.catalog())
+            if let id = restore.current?.restore?.undoBackup {
+                backup = try catalog.backup(at: id)
+                manifest = try await session.repository.manifest(of: backup)
+            } else {
+                backup = context.newBackup(of: app, series: settings.series, after: catalog)
+                manifest = BackupManifest(state: try await ClusterState(of: context))
+            }
+            try context.checkNoRotation(since: settings)
+            if backup.beforeRestore != app { backup.beforeRestore = restore.saved == nil ? restore.subject : app }
+            backup.missing += plan.gaps
+            try await session.waitingForLock(
+                onWait: { restore.session.step("Waiting for the deletion of old backups to end") },
+                { try await saveWhileRunning(isFinal: restore.current == nil) }
+            )
+        } catch  where !Task.isCancelled {
+            let cause = StellarError(of: error)
+            throw StellarError(
+                cause.code,
+                "cannot back up the current state first: \(cause.message). To restore without that backup, add --no-backup"
+            )
+        }
+    }
+
+    /// Saves the volumes again. Call this once nothing uses them.
+    func addLastWrites() async throws {
+        guard !plan.volumes.isEmpty else { return }
+        var final = self
+        for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) { try await final.save(volumes, on: node) }
+        try await final.saveManifest()
+    }
+
+    private mutating func saveWhileRunning(isFinal: Bool) async throws {
+        if let app = backup.scope, backup.beforeRestore == app, manifest.images.isEmpty {
+            // A lost image may be the reason for the restore.
+            manifest.images = await session.saveImages(of: manifest.state, only: app, backup: id).saved
+        }
+        for (replica, node) in plan.dumps.sorted(by: { $0.key < $1.key })
+        where !manifest.dumps.contains(where: { $0.replica == replica }) {
+            var dump = try await session.perform(SaveDump(backup: id, replica: replica), on: node)
+            dump.commands.replaces = []
+            manifest.dumps.append(dump)
+        }
+        for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) {
+            do {
+                try await save(volumes, on: node)
+            } catch  where !isFinal && StellarError(of: error).code == .resourceExhausted {
+                // The volume is too busy to capture, but most of it has been uploaded.
+            }
+        }
+        try await saveManifest()
+    }
+
+    private mutating func save(_ volumes: [VolumeID], on node: String) async throws {
+        for saved in try await session.perform(SaveVolumes(backup: id, volumes: volumes, excluded: excluded), on: node)
+        {
+            let earlier = manifest.volumes.first { $0.status.volume == saved.status.volume }
+            // An earlier attempt may have replaced the volume already.
+            guard earlier.map({ $0.status.claim == saved.status.claim }) ?? !saved.status.awaitsDump else { continue }
+            manifest.volumes.removeAll { $0.status.volume == saved.status.volume }
+            manifest.volumes.append(saved)
+        }
+    }
+
+    private mutating func saveManifest() async throws {
+        backup.setContents(to: manifest)
+        backup.apps = Set([backup.scope].compactMap(\.self))
+        backup.edition += 1
+        try await session.repository.save(manifest, of: backup)
+    }
+}
+
+extension AppRestore {
+    /// The volume, if the restore leaves the app's settings and secrets alone; otherwise the app.
+    fileprivate var subject: String { VolumeID(source) == nil ? plan.volumes.first?.description ?? source : source }
+
+    /// Decides what to back up first.
+    ///
+    /// - Parameter obstacle: why no backup can be made; nil if one can.
+    func planUndoBackup(obstacle: String?) async -> UndoBackup.Plan {
+        var undo = UndoBackup.Plan()
+        guard case .inPlace = kind, !isGivingUp else { return undo }
+        let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
+        for report in reports where plan.volumes.contains(report.volume) && report.claims.contains(where: \.hasData) {
+            let node = report.primary?.node ?? ""
+            switch report.condition {
+            case .ready: undo.volumes[node, default: []].append(report.volume)
+            case .missing, .deleted: break
+            case .conflict: undo.gaps.append("volume \(report.volume), which has no single primary")
+            case .unreachable: undo.gaps.append("volume \(report.volume), because \(node) is unreachable")
+            }
+        }
+        let hold = current?.restore
+        for replica in plan.dumpsWithoutVolumes where hold == nil {
+            if let node = current?.placed.assignment[replica],
+                store.status(of: replica, on: node)?.state == .known(.running),
+                current?.app.service(named: replica.service)?.backup.commands != nil
+            {
+                undo.dumps[replica] = node
+            } else {
+                undo.gaps.append("the database that the dump of \(replica) overwrites, because it is not running")
+            }
+        }
+        let hasSettings = saved != nil && (current != nil || !apps.secrets.secrets(of: plan.name).versions.isEmpty)
+        guard hasSettings || !undo.volumes.isEmpty || !undo.dumps.isEmpty else { return undo }
+        let unfinished = hold != nil && hold?.undoBackup == nil ? "an unfinished restore began without a backup" : nil
+        guard let reason = obstacle ?? unfinished else {
+            undo.isMade = true
+            return undo
+        }
+        return UndoBackup.Plan(gaps: ["the current state of \(saved == nil ? subject : plan.name), because \(reason)"])
+    }
+}
