@@ -222,7 +222,7 @@ import Testing
             ]
         )
         #expect(plan.dumpedServices == ["s0"] && plan.reruns == ["s4"])
-        #expect(plan.warnings.count == 5, "\(plan.warnings)")
+        #expect(plan.warnings.count == 4 && plan.missingWarnings.count == 1, "\(plan.warnings)")
     }
 
     @Test(arguments: [false, true], [false, true])

@@ -3,9 +3,6 @@ package import StellarCore
 
 /// Applies the options of a deploy that name services.
 struct ServiceSelection: Sendable {
-    /// Counts the forced recreations of a service. A new value makes an ordinary rolling update, on nodes of any version.
-    fileprivate static let recreationPrefix = "STELLAR_RECREATED="
-
     /// The services that the deploy changes or removes; nil for the whole app.
     private(set) var services: Set<String>?
     /// The services that the user has named, without their dependencies.
@@ -89,17 +86,9 @@ struct ServiceSelection: Sendable {
 
     /// Later deploys keep the count, because removing it would replace the containers again.
     private func countRecreations(of service: inout Service, after old: Service) {
-        let prefix = Self.recreationPrefix
-        var count = old.process.env.first { $0.hasPrefix(prefix) }.flatMap { UInt($0.dropFirst(prefix.count)) } ?? 0
-        if options.recreates, named.isEmpty || named.contains(service.name) { count &+= 1 }
-        guard count > 0 else { return }
-        service.process.env = service.process.env.filter { !$0.hasPrefix(prefix) } + ["\(prefix)\(count)"]
+        let isForced = options.recreates && (named.isEmpty || named.contains(service.name))
+        service.process.recreations = old.process.recreations &+ (isForced ? 1 : 0)
     }
-}
-
-extension Service.Process {
-    /// The variables without the one that a deploy adds to replace unchanged containers.
-    package var declaredEnv: [String] { env.filter { !$0.hasPrefix(ServiceSelection.recreationPrefix) } }
 }
 
 extension AppSpec {

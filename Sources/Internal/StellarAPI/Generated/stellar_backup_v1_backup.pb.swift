@@ -383,6 +383,9 @@ public nonisolated struct BackupRestoreRequest: Sendable {
   /// Restores only the app's pushed images.
   public var images: Bool = false
 
+  /// Restores a volume with the release and secrets of its time, instead of running the current release's steps again.
+  public var withCode: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -430,6 +433,9 @@ public nonisolated struct BackupRestoreSummary: Sendable {
 
   /// Whether the current data is deleted to make room, instead of going to the trash.
   public var deletesFirst: Bool = false
+
+  /// Whether the data is from an earlier release, which RestoreRequest.with_code would bring back.
+  public var offersCode: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1034,7 +1040,7 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0\u{3}no_backup\0\u{1}images\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0\u{3}no_backup\0\u{1}images\0\u{3}with_code\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1050,6 +1056,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
       case 6: try { try decoder.decodeSingularBoolField(value: &self.beforeDeploy) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.noBackup) }()
       case 8: try { try decoder.decodeSingularBoolField(value: &self.images) }()
+      case 9: try { try decoder.decodeSingularBoolField(value: &self.withCode) }()
       default: break
       }
     }
@@ -1080,6 +1087,9 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if self.images != false {
       try visitor.visitSingularBoolField(value: self.images, fieldNumber: 8)
     }
+    if self.withCode != false {
+      try visitor.visitSingularBoolField(value: self.withCode, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1092,6 +1102,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.beforeDeploy != rhs.beforeDeploy {return false}
     if lhs.noBackup != rhs.noBackup {return false}
     if lhs.images != rhs.images {return false}
+    if lhs.withCode != rhs.withCode {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1099,7 +1110,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreSummary"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{3}backs_up_first\0\u{3}not_backed_up\0\u{3}deletes_first\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}backup\0\u{1}time\0\u{1}volumes\0\u{1}stopping\0\u{1}changes\0\u{1}warnings\0\u{3}discards_writes\0\u{3}backs_up_first\0\u{3}not_backed_up\0\u{3}deletes_first\0\u{3}offers_code\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1117,6 +1128,7 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
       case 8: try { try decoder.decodeSingularBoolField(value: &self.backsUpFirst) }()
       case 9: try { try decoder.decodeRepeatedStringField(value: &self.notBackedUp) }()
       case 10: try { try decoder.decodeSingularBoolField(value: &self.deletesFirst) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.offersCode) }()
       default: break
       }
     }
@@ -1157,6 +1169,9 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if self.deletesFirst != false {
       try visitor.visitSingularBoolField(value: self.deletesFirst, fieldNumber: 10)
     }
+    if self.offersCode != false {
+      try visitor.visitSingularBoolField(value: self.offersCode, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1171,6 +1186,7 @@ nonisolated extension BackupRestoreSummary: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.backsUpFirst != rhs.backsUpFirst {return false}
     if lhs.notBackedUp != rhs.notBackedUp {return false}
     if lhs.deletesFirst != rhs.deletesFirst {return false}
+    if lhs.offersCode != rhs.offersCode {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

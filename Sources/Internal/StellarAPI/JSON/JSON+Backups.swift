@@ -23,7 +23,7 @@ extension BackupRestoreSummary: JSONMessage {
         [
             "backup": backup, "time": time, "volumes": volumes, "stopping": stopping, "changes": changes,
             "warnings": warnings, "discards_writes": discardsWrites, "backs_up_first": backsUpFirst,
-            "not_backed_up": notBackedUp, "deletes_first": deletesFirst,
+            "not_backed_up": notBackedUp, "deletes_first": deletesFirst, "offers_code": offersCode,
         ]
     }
 }

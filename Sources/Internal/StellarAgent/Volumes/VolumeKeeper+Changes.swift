@@ -38,7 +38,7 @@ extension VolumeKeeper {
             try await install(.empty, as: blank, &local)
         case .reset:
             try await checkTrashKeeps(volume, local)
-            try await install(.empty, as: blank, &local)
+            try await install(.empty, as: rewound(blank), &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
                 throw StellarError(
@@ -48,14 +48,14 @@ extension VolumeKeeper {
             }
             try item.status.checkAccess(by: requester)
             try await checkTrashKeeps(volume, local)
-            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
+            try await install(.trash(item: id), as: rewound(item.status.asPrimary(blank.claim)), &local)
         case .delete(let isPermanent):
             if !isPermanent { try await checkTrashKeeps(volume, local) }
             try await delete(volume, &local)
         case .rename(let target):
             try checkAbsent(target, local)
             guard let old = local.primary(volume) else { throw await unavailable(volume, local) }
-            var status = old.asPrimary(newClaim(target, local))
+            var status = rewound(old.asPrimary(newClaim(target, local)))
             status.handover = [tombstone(volume, local, renamedTo: target)]
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
@@ -89,7 +89,7 @@ extension VolumeKeeper {
         // Check every volume first, because a partial promotion would leave a replica's volumes on different nodes.
         let statuses = try volumes.map { volume in
             guard let status = local.statuses[volume] else { throw noData(volume) }
-            return status.asPrimary(newClaim(volume, local).continuing(status))
+            return rewound(status.asPrimary(newClaim(volume, local).continuing(status)))
         }
         for status in statuses { try await write(status, &local) }
     }
@@ -130,7 +130,8 @@ extension VolumeKeeper {
                 try await disk.withRoom(for: size, of: volume) { try await stage(token) }
                 try await changing(volume.app) { local in
                     try await checkUnused([volume], local, by: requester)
-                    let status = replacement(of: volume, local)
+                    var status = rewound(replacement(of: volume, local))
+                    status.lastUse = nil
                     try await install(.staged(token: token), as: status, &local)
                 }
             } catch {
@@ -198,6 +199,13 @@ extension VolumeKeeper {
                 try await write(status, &local)
             }
         }
+    }
+
+    /// Marks data that may be older than the app's release.
+    func rewound(_ status: VolumeStatus) -> VolumeStatus {
+        var status = status
+        status.rewind = newToken()
+        return status
     }
 
     /// The status for data that takes the place of a volume's primary, such that standby copies resume.
@@ -291,7 +299,7 @@ extension VolumeKeeper {
         try await changing(volume.app) { local in
             try checkIncoming(volume, token: token)
             try checkAbsent(volume, local)
-            try await install(.staged(token: token), as: newPrimary(volume, local), &local)
+            try await install(.staged(token: token), as: rewound(newPrimary(volume, local)), &local)
             incoming[volume] = nil
         }
     }

@@ -199,6 +199,22 @@ package actor VolumeKeeper {
             status.needsAdmin = mark
             try await write(status, &local)
         }
+        // The peers remember a later use than the disk does, so the disk is from a snapshot.
+        for status in local.statuses.keys.sorted().compactMap(local.primary) where status.rewind == nil {
+            guard let published = store.get(NestedKey(node, status.volume), from: Tables.volumes),
+                published.claim == status.claim, published.lastUse?.version ?? 0 > status.lastUse?.version ?? 0
+            else { continue }
+            try await write(rewound(status), &local)
+        }
+    }
+
+    /// Records in each primary that the app's release has used it.
+    private func recordUse(by app: String, _ local: inout LocalVolumes) async throws {
+        guard store.hasSynced, let desired = cache.current.apps[app] else { return }
+        for status in local.statuses.keys.sorted().compactMap(local.primary) {
+            let next = desired.recordingUse(in: status)
+            if next != status { try await write(next, &local) }
+        }
     }
 
     func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {
@@ -276,6 +292,7 @@ package actor VolumeKeeper {
                     try await cleanUp(&local, of: app)
                     try await publish(app, local)
                     try await updateSeeds(of: app, &local)
+                    try await recordUse(by: app, &local)
                 }
             } catch {
                 failure = error

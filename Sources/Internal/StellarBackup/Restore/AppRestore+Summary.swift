@@ -19,6 +19,13 @@ extension AppRestore {
         summary.changes = await serviceChanges + secretChanges + placementChanges()
         summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
         summary.warnings += await newerData()
+        if saved == nil {
+            describeDeploys(in: &summary)
+        } else if VolumeID(source) == nil || !Set(plan.missing).isDisjoint(with: plan.volumes) {
+            summary.warnings += plan.missingWarnings
+        } else if !plan.missing.isEmpty {
+            summary.changes.append("These volumes keep their current data: \(plan.missing.names)")
+        }
         summary.discardsWrites =
             plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
             || !isCopy && !plan.dumpsWithoutVolumes.isEmpty
@@ -30,6 +37,31 @@ extension AppRestore {
         }
         summary.deletesFirst = !erasing.isEmpty
         return summary
+    }
+
+    /// For a restore that keeps the release: names the deploys that the data has missed, and the steps that it needs.
+    private func describeDeploys(in summary: inout BackupRestoreSummary) {
+        guard let current, !isCopy else { return }
+        let older = plan.parts.values.flatMap(\.volumes).filter { $0.lastUse?.code != current.use(of: $0.id).code }
+        guard let version = older.compactMap(\.lastUse?.version).min() else { return }
+        let deploys = AppHistory(of: plan.name, in: store).revisions.filter { $0.release.id.number > version }
+            .reversed()
+        let list = deploys.map { "\($0.release.id.number) (\($0.command), \(WallClock.rfc3339($0.time)))" }
+        let since = list.isEmpty ? "" : " Deployed since: \(list.joined(separator: ", "))."
+        summary.changes.append(
+            "The data is from version \(version), but version \(current.release.id.number) runs.\(since)"
+        )
+        for volume in older.sorted(by: { $0.id < $1.id }) {
+            if plan.definition?.release.caughtUp.contains(volume.rewind ?? "") == true {
+                let work = current.describeWork(for: volume.id, lastUse: volume.lastUse)
+                summary.changes += work.map { ["Runs again for \(volume.id): \($0)"] } ?? []
+            } else if let lag = current.describeLag(of: volume.id, lastUse: volume.lastUse) {
+                summary.warnings.append("afterwards, \(lag)")
+            }
+        }
+        summary.offersCode =
+            backup?.beforeRestore == nil && VolumeID(source) != nil
+            && manifest?.state.desiredApp(named: plan.name) != nil
     }
 
     /// Offers the copies that have later writes than the backup, unless the primary has those too.

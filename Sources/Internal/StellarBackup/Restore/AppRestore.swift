@@ -27,7 +27,7 @@ struct AppRestore: Sendable {
     let session: BackupSession
     var plan: RestorePlan
     /// The app or volume in the backup.
-    let source: String
+    var source: String
     /// The app when the plan was made.
     let current: DesiredApp?
     var backup: BackupCatalog.Backup?
@@ -123,7 +123,9 @@ struct AppRestore: Sendable {
 
     private func pullImages() async throws -> [String: String] {
         guard let definition = plan.definition else { return [:] }
-        if let manifest, saved != nil { try await session.restoreImages(of: source, from: manifest) }
+        if let manifest, saved != nil {
+            try await session.restoreImages(of: VolumeID(source)?.app ?? source, from: manifest)
+        }
         session.step("Pulling the images of \(plan.name)")
         return try await apps.pullImages(of: definition)
     }

@@ -33,6 +33,9 @@ struct RestoreData: BackupTask {
         var id: VolumeID
         /// The files to restore. Without them, the volume starts empty.
         var saved: SavedVolume?
+        /// See `VolumeStatus`.
+        var lastUse: VolumeStatus.LastUse?
+        var rewind: String?
     }
 
     private static let pollInterval = Duration.milliseconds(250)
@@ -181,6 +184,7 @@ struct RestoreData: BackupTask {
                 by: requester
             ) { status in
                 status.needsAdmin = status.needsAdmin || volume.saved?.status.needsAdmin == true
+                (status.lastUse, status.rewind) = (volume.lastUse, volume.rewind)
                 status.awaitsDump = volume.saved?.status.awaitsDump ?? !dumps.isEmpty
             }
             claims.append(claim)

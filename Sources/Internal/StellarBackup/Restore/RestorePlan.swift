@@ -20,6 +20,12 @@ struct RestorePlan: Sendable {
     private(set) var reruns: Set<String> = []
     /// The volumes that the app uses, but that the backup does not have.
     private(set) var missing: [VolumeID] = []
+    /// Says what happens to each of those.
+    var missingWarnings: [String] {
+        missing.map {
+            "volume \($0) is not in the backup, so it \(volumes.contains($0) ? "starts empty" : "keeps its current data")"
+        }
+    }
     /// The replicas whose dumps are loaded into an existing database.
     private(set) var dumpsWithoutVolumes: [ContainerID] = []
     /// The differences from the backup.
@@ -80,7 +86,9 @@ struct RestorePlan: Sendable {
         guard let node = assigned ?? home ?? former ?? best else {
             throw StellarError(.unavailable, "no node can take volume \(id) (see: \(Remedy("cluster", "health")))")
         }
-        self[node].volumes.append(.init(id: id, saved: saved))
+        self[node].volumes.append(
+            .init(id: id, saved: saved, lastUse: saved.status.lastUse, rewind: saved.status.rewind)
+        )
     }
 
     private mutating func add(_ dump: SavedDump, in desired: DesiredApp) {
@@ -128,6 +136,32 @@ struct RestorePlan: Sendable {
         try keep(settings, replacing: current, finished: finished, loading: dumps.map(\.replica.service))
         guard let definition else { return }
         for dump in dumps { add(dump, in: definition) }
+    }
+
+    /// Marks the volumes as older than the app's release, which stays.
+    ///
+    /// - Parameter then: the app at the time of the backup.
+    mutating func rewindVolumes(to then: DesiredApp?) {
+        for (node, part) in parts {
+            for (index, volume) in part.volumes.enumerated() {
+                let use = then?.hasPreparedData == true && volume.rewind == nil ? then?.use(of: volume.id) : nil
+                self[node].volumes[index].lastUse = use ?? volume.lastUse
+                self[node].volumes[index].rewind = "\(attempt)"
+            }
+        }
+    }
+
+    /// The services of a release that the marked volumes need to be deployed again.
+    func dueServices(of desired: DesiredApp) -> [Service] {
+        parts.values.flatMap(\.volumes).filter { $0.rewind != nil }.flatMap {
+            desired.dueServices(for: $0.id, lastUse: $0.lastUse)
+        }
+    }
+
+    /// Runs the steps of these services before they start, which prepares the marked volumes for the release.
+    mutating func rerun(_ services: [Service]) {
+        reruns.formUnion(services.map(\.name))
+        definition?.release.caughtUp.insert("\(attempt)")
     }
 
     /// Leaves out the dumps, and stops the app so that it does not serve without their data.
@@ -222,9 +256,6 @@ struct RestorePlan: Sendable {
             guard let node = desired.assignment[replica] else { continue }
             for id in Set(ids).subtracting(volumes + missing).sorted() {
                 missing.append(id)
-                warnings.append(
-                    "volume \(id) is not in the backup, so it \(intact.contains(id) ? "keeps its current data" : "starts empty")"
-                )
                 if !intact.contains(id) { self[node].volumes.append(.init(id: id)) }
             }
         }

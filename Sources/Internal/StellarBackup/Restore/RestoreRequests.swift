@@ -76,7 +76,7 @@ extension BackupSession {
         var restore = try await restore(.partOfCluster, ofApp: app, as: app, from: manifest, isPartial: false)
         restore.backup = backup
         try await restore.check(mayDiscard: false)
-        restore.plan.warnings.forEach(warn)
+        (restore.plan.warnings + restore.plan.missingWarnings).forEach(warn)
         try await restore.run()
     }
 
@@ -102,6 +102,8 @@ extension BackupSession {
             request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
         {
             restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
+        } else if let volume = names.volume, request.withCode {
+            restore = try await self.restore(of: volume, withCodeFrom: manifest)
         } else if let volume = names.volume, let target = names.target, !request.undo {
             restore = try await self.restore(of: volume, as: target, from: manifest, current: current)
         } else {
@@ -114,6 +116,11 @@ extension BackupSession {
                 from: manifest,
                 isPartial: isPartial || !backup.missing.isEmpty && backup.beforeRestore != nil
             )
+            if isPartial {
+                restore.plan.warnings.append(
+                    "this backup does not have all of \(names.app), so its parts may not fit together"
+                )
+            }
             // This was made before a restore brought a removed app back.
             if backup.beforeRestore != nil { restore.saved = try SavedApp(names.app, in: manifest) }
         }
@@ -126,7 +133,40 @@ extension BackupSession {
         }
         restore.backup = backup
         restore.isUndo = request.undo
+        if restore.saved == nil { try followData(in: &restore) }
         restore.plan.warnings += chosen.skipped
+        return restore
+    }
+
+    /// Plans to run the steps again that older data lacks, for a restore that keeps the app's release.
+    private func followData(in restore: inout AppRestore) throws {
+        let then = restore.isCopy ? nil : restore.manifest?.state.desiredApp(named: restore.plan.name)
+        restore.plan.rewindVolumes(to: then)
+        guard var current = restore.current, !restore.isCopy, restore.backup?.beforeRestore == nil else { return }
+        current.release.app = current.restore?.settings ?? current.release.app
+        let (due, volumes) = (restore.plan.dueServices(of: current), restore.plan.volumes)
+        // Only a deploy has the project's files, and only a command may start a stopped service or finish a failed deploy.
+        guard !due.isEmpty, current.release.stop == nil, current.rollout == nil || current.restore != nil,
+            !due.contains(where: { current.isTurnedOff($0.name) || volumes.contains(where: $0.seeds) })
+        else { return }
+        if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
+        restore.plan.rerun(due)
+    }
+
+    /// Restores a volume with the release and secrets of its time. The other volumes stay as they are.
+    private func restore(of volume: VolumeID, withCodeFrom backup: BackupManifest) async throws -> AppRestore {
+        guard backup.state.desiredApp(named: volume.app) != nil else {
+            throw StellarError(
+                .notFound,
+                "\(volume.app) was not deployed at the time of this backup; leave out --with-code"
+            )
+        }
+        var manifest = backup
+        manifest.volumes.removeAll { $0.status.volume != volume }
+        manifest.dumps = manifest.volumes.isEmpty ? backup.dumps(thatFill: volume) : []
+        manifest.spareDumps = []
+        var restore = try await restore(.inPlace, ofApp: volume.app, as: volume.app, from: manifest, isPartial: true)
+        restore.source = "\(volume)"
         return restore
     }
 
@@ -235,9 +275,6 @@ extension BackupSession {
             intact: Set(intact.map(\.volume)),
             isRehearsal: apps.context.store.isRehearsal
         )
-        if isPartial {
-            plan.warnings.append("this backup does not have all of \(app), so its parts may not fit together")
-        }
         var restore = AppRestore(kind: kind, session: self, plan: plan, source: app, current: current)
         restore.manifest = manifest
         if saved.desired != nil || current == nil { restore.saved = saved }
@@ -380,6 +417,9 @@ private struct RestoreNames {
         let choosesBackup = !request.at.isEmpty || !request.newName.isEmpty
         guard !request.undo || request.newName.isEmpty && !request.beforeDeploy else {
             throw StellarError(.invalidArgument, "--undo cannot be combined with --as")
+        }
+        guard !request.withCode || volume != nil && request.newName.isEmpty && !request.undo else {
+            throw StellarError(.invalidArgument, "--with-code needs the name of a volume, without --as or --undo")
         }
         guard !request.images || volume == nil && request.newName.isEmpty && !request.undo else {
             throw StellarError(.invalidArgument, "--images needs the name of an app, without --as or --undo")

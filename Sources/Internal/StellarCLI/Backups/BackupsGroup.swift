@@ -137,6 +137,7 @@ struct BackupsRestore: Verb {
     @Flag(help: "Don't back up the current state first.") var noBackup = false
     @Flag(help: "If the disk has no room for both, verify the backup and delete the current data before the download.")
     var discardCurrent = false
+    @Flag(help: "With a volume, also go back to the version and secrets that match its data.") var withCode = false
     @Flag(help: "Restore only the app's pushed images, and leave it running.") var images = false
     @Flag(help: "Only show the plan.") var dryRun = false
     @Flag(name: .shortAndLong, help: "Replace the current data without asking.") var yes = false
@@ -153,6 +154,7 @@ struct BackupsRestore: Verb {
         (request.undo, request.noBackup, request.discardCurrent, request.images) = (
             undo, noBackup, discardCurrent, images
         )
+        request.withCode = withCode
         try await restore(request, isConfirmed: yes, isDryRun: dryRun)
     }
 }

@@ -14,6 +14,13 @@ extension Verb {
         if isDryRun { render(plan) { text + "\n" } } else { console.note(text) }
         for warning in plan.warnings { console.warn(warning) }
         guard !isDryRun else { return }
+        if plan.offersCode, !isConfirmed, console.isInteractive,
+            console.confirm("Go back to the version that matches the data, instead of keeping the current one?")
+        {
+            var withCode = request
+            (withCode.withCode, withCode.at) = (true, plan.backup)
+            return try await restore(withCode, isConfirmed: false, isDryRun: false)
+        }
         let isHarmless = !request.newName.isEmpty || request.images
         guard isHarmless || isConfirmed || console.isInteractive && console.confirm("Continue?") else {
             throw Failure("nothing was restored; to carry out this plan, add --yes", status: .conflict)
@@ -67,6 +74,7 @@ extension BackupRestoreSummary {
         if !volumes.isEmpty { lines += [""] + table.text.split(separator: "\n").map(String.init) + [""] }
         if !stopping.isEmpty { lines.append("Stops meanwhile: \(stopping.joined(separator: ", "))") }
         lines += changes
+        if offersCode { lines.append("To run the version that matches the data instead, add --with-code.") }
         if discardsWrites { lines.append("All writes to these volumes since \(time.text) are discarded.") }
         if backsUpFirst { lines.append("The current state is backed up first, and kept for 30 days.") }
         lines += notBackedUp.map { "Not backed up, so an undo cannot bring it back: \($0)." }

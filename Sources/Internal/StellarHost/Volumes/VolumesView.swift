@@ -83,7 +83,15 @@ package struct VolumesView: Sendable {
     }
 
     private func warnings(of report: VolumeReport) -> [String] {
-        report.warnings(standby: cache.current.apps[report.volume.app]?.standby(of: report.volume), now: now)
+        let desired = cache.current.apps[report.volume.app]
+        var warnings = report.warnings(standby: desired?.standby(of: report.volume), now: now)
+        if let desired, desired.restore == nil, let status = report.primaryStatus,
+            !desired.dueServices(for: status).isEmpty,
+            let lag = desired.describeLag(of: report.volume, lastUse: status.lastUse)
+        {
+            warnings.append(lag)
+        }
+        return warnings
     }
 
     /// One row for each claim, whether or not its node has the data, and then one for each other node that has data.

@@ -51,7 +51,7 @@ struct CommandChecks {
         _ placement: PlacementInput
     ) throws -> ChangePlan {
         let command = request.command
-        let inputs = AppCommand.Inputs(
+        var inputs = AppCommand.Inputs(
             digests: digests,
             placement: placement,
             now: context.clock.unixSeconds,
@@ -59,6 +59,7 @@ struct CommandChecks {
             stamp: context.nextStamp(of: command.app),
             policy: context.policy
         )
+        inputs.volumes = context.store.primaries(of: command.app)
         let plan = try ChangePlan(for: command, from: current, with: inputs) { id in
             current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
         }

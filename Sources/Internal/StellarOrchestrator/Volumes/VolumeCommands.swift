@@ -380,6 +380,16 @@ package struct VolumeCommands: Sendable {
         }
         _ = try await availableNode(node)
         let relocation = await relocation(of: reports.map(\.volume), to: node)
+        let desired = context.cache.current.apps[reports[0].volume.app]
+        let lags = reports.compactMap { report in
+            let source: VolumeStatus? =
+                switch action {
+                case .promote: report.holders.first { $0.node == node }?.status
+                case .undelete(let id): context.store.trashedVolumes().first { $0.item.id == id }?.item.status
+                default: nil
+                }
+            return desired?.describeLag(of: report.volume, lastUse: source?.lastUse)
+        }
         guard isConfirmed || losses.isEmpty && relocation.notes.isEmpty else {
             let risk = losses.isEmpty ? "" : ", because this can lose data: \(losses.joined(separator: "; "))"
             let diverged = reports.first { $0.others.contains { $0.status.role == .diverged } }
@@ -388,7 +398,9 @@ package struct VolumeCommands: Sendable {
             let check = silent.map { "make sure that \($0) is really off, and " } ?? ""
             throw AppError(
                 .failedPrecondition,
-                (["nothing was changed\(risk)\(hint)."] + relocation.notes + ["To continue, \(check)add --yes"]).joined(
+                (["nothing was changed\(risk)\(hint)."] + relocation.notes + lags.map { "Afterwards, \($0)." } + [
+                    "To continue, \(check)add --yes"
+                ]).joined(
                     separator: " "
                 )
             )
@@ -398,7 +410,7 @@ package struct VolumeCommands: Sendable {
         for loss in losses { context.events.add(.volumeReplaced, of: volumes[0].app, loss) }
         try await finish(relocation, of: volumes[0].app)
         return try await start(
-            Outcome(volumes: volumes, node: node, notes: losses + relocation.notes),
+            Outcome(volumes: volumes, node: node, notes: losses + relocation.notes + lags),
             leaving: reports
         )
     }

@@ -56,6 +56,8 @@ package struct Release: Sendable, Hashable, Codable {
     /// The endpoints of both versions, if a stop has mixed them. A service may rely on another one's password, so the proxy
     /// keeps their restrictions until the whole app is deployed.
     @OmittedIfEmpty package var mixedEndpoints: [App] = []
+    /// The ``VolumeStatus/rewind`` of each volume that this release's deploy prepared again.
+    @OmittedIfEmpty package var caughtUp: Set<String> = []
 
     package init(app: App, images: [String: String] = [:]) {
         self.app = app

@@ -48,6 +48,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         /// The result of ``AppRecords/nextStamp(at:)``.
         var stamp = StoreStamp.zero
         var policy = PrivilegePolicy()
+        /// The app's primary volumes.
+        package var volumes: [VolumeStatus] = []
 
         package init(
             digests: [String: String],
@@ -246,10 +248,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         guard current != nil || isDeploy else { throw AppError.notFound(self == .delete(name) ? name : app) }
         // A new rollout would let the unfinished one succeed without its user.
         if case .changeSecret = self { try current?.checkNoRollout() }
-        if let replaced = replacingRelease(of: current, stamp: inputs.stamp) {
-            var release = replaced.release
-            release.images.merge(inputs.digests) { known, new in isDeploy ? new : known }
-            var next = try DesiredApp(deploying: release, over: current, with: inputs, choosesGroup: isDeploy)
+        if var replaced = replacingRelease(of: current, stamp: inputs.stamp) {
+            replaced.release.images.merge(inputs.digests) { known, new in isDeploy ? new : known }
+            if isDeploy { replaced.catchUp(with: inputs.volumes, after: current, extent: extent) }
+            var next = try DesiredApp(deploying: replaced.release, over: current, with: inputs, choosesGroup: isDeploy)
             if scope == .sequel { next.isRestricted = replaced.isRestricted }
             return next
         }

@@ -23,6 +23,14 @@ package struct VolumeStatus: StoredValue {
         package init(since: Int64) { self.since = since }
     }
 
+    /// The last release that was deployed with the data.
+    package struct LastUse: Sendable, Hashable, Codable {
+        /// Its ``Release/ID/number``.
+        package var version: Int
+        /// A hash of its services that depend on the volume.
+        package var code: String
+    }
+
     /// The claim under which the data was last written.
     package var claim: VolumeClaim
     package var role: Role
@@ -50,6 +58,11 @@ package struct VolumeStatus: StoredValue {
     package var lastFreezeMilliseconds: UInt32?
     /// Whether a restore has emptied the volume for a dump, and has not finished loading it.
     @OmittedIfEmpty package var awaitsDump = false
+    /// nil until a deploy has finished with this data.
+    package var lastUse: LastUse?
+    /// Set to a random token when the data is exchanged for that of another time. ``lastUse`` then stays as it is until a
+    /// release fits the data, or has the token in ``Release/caughtUp``.
+    package var rewind: String?
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim

@@ -43,8 +43,16 @@ extension StoreBackend {
         )
     }
 
+    /// The statuses of an app's primaries, without those that a node which is down still reports.
+    package func primaries(of app: String) -> [VolumeStatus] {
+        let catalog = volumeCatalog(of: app)
+        return volumes(of: app).map(\.status).filter {
+            $0.role == .primary && catalog.primary(of: $0.volume) == $0.claim
+        }
+    }
+
     /// The app's volumes that a restore has emptied, and has not filled again.
     package func volumesAwaitingDumps(of app: String) -> [VolumeID] {
-        volumes(of: app).filter { $0.status.role == .primary && $0.status.awaitsDump }.map(\.id).sorted()
+        primaries(of: app).filter(\.awaitsDump).map(\.volume).sorted()
     }
 }

@@ -1,0 +1,102 @@
+package import StellarCore
+
+// Keeps the code in step with a volume whose data has gone back in time. A deploy compares only specs, so it would skip the
+// migrations and the project files that the older data lacks.
+extension DesiredApp {
+    /// Whether the app's data has got all that its release does to it.
+    package var hasPreparedData: Bool { rollout == nil && restore == nil && release.stop == nil }
+
+    /// What a volume records when this release has used it.
+    package func use(of volume: VolumeID) -> VolumeStatus.LastUse {
+        var code = App(name: name, services: services(dependingOn: volume)).withoutSecretVersions
+        for index in code.services.indices { code.services[index].process.recreations = 0 }
+        return VolumeStatus.LastUse(version: release.id.number, code: Release.hash(of: code, images))
+    }
+
+    /// The services that mount a volume, and those that use it through them. A step without dependencies may use any service.
+    private func services(dependingOn volume: VolumeID) -> [Service] {
+        let app = release.app
+        let users = Set(app.services(using: volume).map(\.name))
+        guard !users.isEmpty else { return [] }
+        return app.services.filter {
+            users.contains($0.name) || !app.dependencies(of: $0.name).isDisjoint(with: users)
+                || !$0.deployRuns.isEmpty && $0.dependsOn.isEmpty
+        }
+    }
+
+    /// The services that must be deployed again for data with this last use: those with steps, and those that put project
+    /// files in the volume.
+    package func dueServices(for volume: VolumeID, lastUse: VolumeStatus.LastUse?) -> [Service] {
+        guard lastUse?.code != use(of: volume).code else { return [] }
+        return services(dependingOn: volume).filter { !$0.deployRuns.isEmpty || $0.seeds(volume) }
+    }
+
+    /// The due services of a volume that has gone back in time; none if it has not.
+    package func dueServices(for status: VolumeStatus) -> [Service] {
+        guard let rewind = status.rewind, !(release.caughtUp.contains(rewind) && release.stop == nil) else { return [] }
+        return dueServices(for: status.volume, lastUse: status.lastUse)
+    }
+
+    /// The status of a primary after this release has used it.
+    package func recordingUse(in status: VolumeStatus) -> VolumeStatus {
+        guard hasPreparedData, status.rewind != nil || status.lastUse?.version != release.id.number,
+            dueServices(for: status).isEmpty
+        else { return status }
+        var next = status
+        (next.lastUse, next.rewind) = (use(of: status.volume), nil)
+        return next
+    }
+
+    /// Makes this deploy replace the due services, so that their steps run and their files are refreshed. Those that it leaves
+    /// out, or that are stopped, stay due.
+    ///
+    /// - Parameter current: the app before the deploy.
+    mutating func catchUp(with volumes: [VolumeStatus], after current: DesiredApp?, extent: DeployExtent) {
+        var replaced: Set<String> = []
+        for status in volumes {
+            guard let rewind = status.rewind else { continue }
+            // A release that has just caught up may not have been recorded in the volume yet.
+            let isDone = current.map { $0.hasPreparedData && $0.dueServices(for: status).isEmpty } ?? false
+            let due = isDone ? [] : dueServices(for: status).map(\.name)
+            let running = due.filter {
+                extent.includes($0) && wantedReplicas(of: $0) != 0 && !override(of: $0).isStopped
+            }
+            replaced.formUnion(running)
+            if running.count == due.count { release.caughtUp.insert(rewind) }
+        }
+        for (index, service) in release.app.services.enumerated() where extent.includes(service.name) {
+            // A service that waits for a job has started without its result.
+            let awaitsJob = service.dependsOn.keys.contains {
+                replaced.contains($0) && release.app.service(named: $0)?.job != nil
+            }
+            guard replaced.contains(service.name) || awaitsJob, let old = current?.app.service(named: service.name)
+            else { continue }
+            release.app.services[index].process.recreations = old.process.recreations &+ 1
+        }
+    }
+
+    /// Says what data with this last use lacks, and how to mend that; nil if it lacks nothing.
+    package func describeLag(of volume: VolumeID, lastUse: VolumeStatus.LastUse?) -> String? {
+        guard let work = describeWork(for: volume, lastUse: lastUse) else { return nil }
+        let old = lastUse.map { ". Or run the version that matches the data: \(Remedy("rollback", name, $0.version))" }
+        let origin = lastUse.map { "is from version \($0.version), and " } ?? ""
+        return
+            "the data of volume \(volume) \(origin)needs \(work) again for version \(release.id.number). To bring it up to date: "
+            + "\(Remedy("deploy"))\(old ?? "")"
+    }
+
+    /// Names the due steps and files, such as `the job migrate`; nil if there are none.
+    package func describeWork(for volume: VolumeID, lastUse: VolumeStatus.LastUse?) -> String? {
+        let due = dueServices(for: volume, lastUse: lastUse)
+        let steps = due.filter { !$0.deployRuns.isEmpty }.map {
+            $0.job == nil ? "the pre_start steps of \($0.name)" : "the job \($0.name)"
+        }
+        let work = steps + (due.contains { $0.seeds(volume) } ? ["the project files"] : [])
+        return work.isEmpty ? nil : work.joined(separator: " and ")
+    }
+}
+
+extension Service {
+    /// Whether a deploy of the service copies project files into the volume.
+    package func seeds(_ volume: VolumeID) -> Bool { volumes.contains { $0.name == volume.name && !$0.seed.isEmpty } }
+}

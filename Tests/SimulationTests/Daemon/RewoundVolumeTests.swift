@@ -1,0 +1,145 @@
+import StellarAPI
+import StellarAgent
+import StellarBackup
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import SwiftProtobuf
+import Testing
+
+@testable import StellarSimulator
+
+/// Whichever way a database goes back to before a migration, the code follows it.
+@Suite struct RewoundVolumeTests {
+    enum Route: CaseIterable { case promote, undelete, reset, restoreWhileStopped }
+
+    @Test(arguments: Route.allCases) func onlyTheNextDeployRunsTheMigrationAgain(after route: Route) async throws {
+        try await Shop.with { shop in
+            try shop.run { try await $0.volumes.copy("shop.data", to: shop.otherNode) { _ in } }
+            if route == .undelete {
+                try shop.whileStopped { try await $0.volumes.reset("shop.data", on: nil, isConfirmed: true) }
+            }
+            try shop.deploy(2)
+            #expect(shop.schema == 2)
+            switch route {
+            case .promote:
+                try shop.whileStopped {
+                    try await $0.volumes.promote("shop.data", on: shop.otherNode, isConfirmed: true)
+                }
+            case .undelete:
+                try shop.whileStopped { try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: true) }
+            case .reset: try shop.whileStopped { try await $0.volumes.reset("shop.data", on: nil, isConfirmed: true) }
+            case .restoreWhileStopped:
+                try shop.run { try await $0.commands.run(.stop("shop")) { _ in } }
+                try shop.restore()
+                try shop.run { try await $0.commands.run(.start("shop")) { _ in } }
+            }
+            #expect(shop.schema == 1 && shop.isBehind)
+            // Neither a failed deploy nor one of another service forgets what is due.
+            #expect(throws: StellarError.self) { try shop.deploy(3, .neverStarts, migrates: false) }
+            try shop.deploy(2, only: "db")
+            #expect(shop.schema == 1 && shop.isBehind)
+            try shop.deploy(2)
+            #expect(shop.schema == 2 && !shop.isBehind)
+            let starts = shop.starts
+            try shop.deploy(2)
+            #expect(shop.starts == starts)
+        }
+    }
+
+    @Test func aRestoreRunsTheMigrationAgainOrTheMatchingVersion() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            try shop.restore()
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+            try shop.restore { $0.withCode = true }
+            #expect(shop.schema == 1 && shop.answers == ["v1"] && !shop.isBehind)
+            try shop.restore { $0.undo = true }
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+        }
+    }
+}
+
+/// An app whose job migrates the volume of `db`. It starts at version 1, with a backup.
+private final class Shop: @unchecked Sendable {  // why: one thread runs a simulation
+    private let trial: Trial
+    private(set) var otherNode = ""
+
+    private init(_ trial: Trial) { self.trial = trial }
+
+    static func with(_ body: @escaping @Sendable (Shop) throws -> Void) async throws {
+        try await ClusterSimulation.inOwnThread { directory in
+            let cluster = ClusterSimulation(seed: 1, directory: directory)
+            defer { cluster.end() }
+            let shop = Shop(Trial(cluster, .migrationJob))
+            return Result {
+                try shop.trial.prepare(shop.app(1))
+                shop.otherNode = cluster.hosts[0].disk.volumes.isEmpty ? "n0" : "n1"
+                try body(shop)
+                #expect(cluster.ledger.violations.isEmpty)
+            }
+        }.get()
+    }
+
+    var schema: Int { max(1, -(trial.rows(of: "data").min() ?? 0)) }
+    var starts: Int { trial.cluster.hosts.map(\.starts.count).reduce(0, +) }
+
+    var answers: Set<String> {
+        trial.answers = []
+        trial.cluster.run(for: .seconds(3))
+        return trial.answers
+    }
+
+    var isBehind: Bool {
+        guard let daemon = trial.cluster.lives[0]?.daemon else { return false }
+        let desired = daemon.reconciler.cache.current.apps["shop"]
+        return daemon.store.primaries(of: "shop").contains { desired?.dueServices(for: $0).isEmpty == false }
+    }
+
+    private func app(_ version: Int, _ defect: Defect? = nil, migrates: Bool = true) -> App {
+        var app = trial.shape.app(version, defect)
+        for (index, service) in app.services.enumerated() {
+            // The simulator cannot back up pushed images.
+            if service.name != "db" { app.services[index].image = "docker.io/library/shop:\(version)" }
+            if service.job != nil, migrates { app.services[index].process.args.insert(Trial.migrates, at: 2) }
+        }
+        return app
+    }
+
+    func run<Value: Sendable>(_ body: @escaping @Sendable (Orchestrator) async throws -> Value) throws {
+        defer { trial.cluster.run(for: .seconds(20)) }
+        _ = try trial.terminal.run(nil) { daemon, _ in try await body(daemon.apps) }.get()
+    }
+
+    func whileStopped<Value: Sendable>(_ body: @escaping @Sendable (Orchestrator) async throws -> Value) throws {
+        try run { try await $0.commands.run(.stop("shop.db")) { _ in } }
+        try run(body)
+        try run { try await $0.commands.run(.start("shop.db")) { _ in } }
+    }
+
+    func deploy(_ version: Int, _ defect: Defect? = nil, migrates: Bool = true, only service: String? = nil) throws {
+        let command = AppCommand.deploy(
+            app(version, defect, migrates: migrates),
+            extent: DeployExtent(services: service.map { [$0] })
+        )
+        try run { apps in
+            // Like a client, keep the counts that earlier deploys have added.
+            guard case .deploy(var app, _, let extent) = command else { return }
+            let deployed = await apps.commands.latest("shop")?.app
+            for (index, service) in app.services.enumerated() {
+                app.services[index].process.recreations =
+                    deployed?.service(named: service.name)?.process.recreations ?? 0
+            }
+            var request = ChangeRequest(.deploy(app, extent: extent))
+            request.backsUp = false
+            try await apps.commands.run(request) { _ in }
+        }
+    }
+
+    func restore(_ configure: (inout BackupRestoreRequest) -> Void = { _ in }) throws {
+        var request = BackupRestoreRequest.with { $0.name = "shop.data" }
+        configure(&request)
+        try trial.terminal.run(nil, isCoordinated: true) { [request] in try await $1.restore(request) { _ in } }.get()
+        trial.cluster.run(for: .seconds(20))
+    }
+}
