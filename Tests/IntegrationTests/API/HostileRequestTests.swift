@@ -39,6 +39,13 @@ struct HostileRequestTests {
                     for body in bodies { group.addTask { _ = await self.call(client, method.method, body) } }
                 }
                 count += bodies.count
+                if method.method == StellarMethods.Access.changeAuthority {
+                    // A rotation restarts the daemon.
+                    try await eventually("the daemon has restarted") {
+                        try String(contentsOfFile: host.log, encoding: .utf8).matches(of: /daemon serving/).count > 1
+                    }
+                    try await eventually("the daemon responds") { await call(client, version, []) == .ok }
+                }
                 try await requireEqual(call(client, version, []), .ok, "after \(method.method)")
             }
             #expect(count > 300)
