@@ -341,6 +341,16 @@ retire_identity() {
     mv "$data/pki" "$data/pki.replaced"
 }
 
+# If the daemon refuses to start because its store is damaged, sets that store aside. Prints where it went.
+retire_store() {
+    data=$(setting DataDir /var/lib/stellar)
+    [ -e "$data/last-write" ] && [ "$(systemctl show -p ExecMainStatus --value stellar)" = 65 ] || return 0
+    kept=$data/damaged-$(date -u +%Y%m%dT%H%M%S)
+    mkdir -m 700 "$kept"
+    find "$data" -maxdepth 1 \( -name 'stellar.db*' -o -name last-write \) -exec mv -t "$kept" {} +
+    echo "$kept"
+}
+
 # Prints the last commands that this node received, each with its time in UTC. An event's type follows a unit separator.
 recent_commands() {
     log=$(setting DataDir /var/lib/stellar)/events.log
@@ -555,6 +565,6 @@ case $command in
     send) send_to_ports "$@" ;;
     upload) save_upload "$@" ;;
     facts | doctor | repair | grant | configure | start | restart | received | reach) "$command" "$@" ;;
-    recent_commands | retire_identity | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    recent_commands | retire_identity | retire_store | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

@@ -141,6 +141,14 @@ import Testing
         }
     }
 
+    @Test func oneWrongClockEndsNoLoginOnACorrectNode() {
+        let ahead = Duration.seconds(400)
+        #expect(CertificateTime(own: 100, offsets: [ahead]).forLogins == 100)
+        #expect(CertificateTime(own: 100, offsets: [ahead, .zero]).forLogins == 100)
+        // This is the wrong one.
+        #expect(CertificateTime(own: 100, offsets: [ahead, ahead]).forLogins == 500)
+    }
+
     @Test func renewsAtTwoThirdsOfLifetimeByMedianClock() {
         func isDue(day: Int64, others: [Int64] = []) -> Bool {
             CertificateTime(own: day * 86_400, offsets: others.map { .seconds(($0 - day) * 86_400) }).isDue(

@@ -172,7 +172,10 @@ import Testing
 
             // Data without a status is left alone, and a status without data is replaced.
             try await shell(in: host.folders.directory, "rmdir shop.data/data; rm shop.old/volume.json")
-            try await expectEmpty(host.volumes(of: nil))
+            try await expectEqual(
+                host.volumes(of: nil),
+                [VolumeStatus(unidentified: VolumeID(app: "shop", name: "old"))]
+            )
             try await host.install(.empty, as: status("two"), displaced: .none)
             let old = status(of: VolumeID(app: "shop", name: "old"))
             await #expect(throws: StellarError.self) { try await host.install(.empty, as: old, displaced: .none) }

@@ -30,6 +30,7 @@
     check(Tables.bearerTokens)
     check(Tables.sentAlerts)
     check(Tables.retirements)
+    if let mark = DiskMark(keyText) { require(DiskMark("\(mark)") == mark, "a mark that was written can be read") }
     if let record = Retirement(tag: keyText) {
         require(Retirement(tag: record.tag) == record, "a retirement that was written can be read")
         _ = record.summary(for: "a")

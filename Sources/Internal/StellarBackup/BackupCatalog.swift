@@ -25,6 +25,12 @@ struct BackupCatalog: Sendable {
         var sequence: Int64 = 0
         /// The fingerprint of the key of the node that made it; nil without access control.
         var author: String?
+        /// The mark that its author made for it.
+        var mark: DiskMark?
+        /// The IP address of its author, by which a user tells two machines apart.
+        var address: String?
+        /// nil unless this node's key made it; see ``BackupContext/view(of:)``.
+        var isOfThisDisk: Bool?
         /// The volumes that were saved as files, with their sizes in bytes.
         var volumes: [VolumeID: UInt64] = [:]
         /// The sizes of the dumps, by replica.
@@ -56,7 +62,7 @@ struct BackupCatalog: Sendable {
     private static let maximumRetirements = 10_000
 
     /// Oldest first.
-    let backups: [Backup]
+    var backups: [Backup]
     var retirements: [Retirement]
     private let snapshots: [RepositorySnapshot]
     /// Whether a snapshot could not be read. It may be the manifest of any backup.
@@ -122,8 +128,19 @@ struct BackupCatalog: Sendable {
         return at.isEmpty ? earlier : earlier.sorted { $0.time < $1.time }
     }
 
-    /// Throws if a damaged snapshot may be a later backup than the chosen one, unless the user chose it by its id.
+    /// Throws if another backup may be the one that the user means, unless they chose this one by its id.
     func checkNoneIsHidden(after backup: Backup, at: String) throws {
+        guard !isAmbiguous(backup) || backup.id == at else {
+            let last = backups.filter { $0.series == backup.series && $0.scope == nil }.suffix(6).reversed()
+            let list = last.map {
+                "\($0.id) of \(WallClock.rfc3339($0.time)) from \($0.address ?? "an unknown address")"
+            }
+            throw StellarError(
+                .failedPrecondition,
+                "two machines with copies of one disk have made backups here, so choose one with --at ID. The latest are: "
+                    + list.joined(separator: ", ")
+            )
+        }
         guard !hasDamage || backup.id == at else {
             throw StellarError(
                 .dataLoss,
@@ -149,9 +166,11 @@ struct BackupCatalog: Sendable {
         retention: BackupRetention = .init(),
         needed: Set<String> = []
     ) -> (manifests: [String], parts: [String]) {
-        guard !hasDamage else { return ([], []) }
+        guard !hasDamage, !isForked(series) else { return ([], []) }
         let duplicates = duplicates()
-        let own = backups.filter { $0.series <= series && !duplicates.contains($0.series) && !isAbandoned($0) }
+        let own = backups.filter {
+            $0.series <= series && !duplicates.contains($0.series) && !isAbandoned($0) && !isAmbiguous($0)
+        }
         let kept = retention.kept(of: own, now: now, needed: needed)
         let dropped = Set(own.map(\.id)).subtracting(kept)
         let keptParts = Set(backups.filter { !dropped.contains($0.id) }.flatMap(\.parts))
@@ -189,10 +208,14 @@ extension BackupCatalog.Backup {
             sequence: number("sequence") ?? 0,
             author: snapshot.values(of: "author").first
         )
+        mark = snapshot.values(of: "mark").first.flatMap { DiskMark($0) }
+        address = snapshot.values(of: "address").first.flatMap { $0.isPlainHost ? $0 : nil }
         readContents(from: snapshot)
     }
 
-    private var authorTags: [String] { author.map { ["author=\($0)"] } ?? [] }
+    private var authorTags: [String] {
+        [author.map { "author=\($0)" }, mark.map { "mark=\($0)" }, address.map { "address=\($0)" }].compactMap(\.self)
+    }
 
     /// The tags of the manifest's snapshot.
     var tags: [String] {

@@ -20,6 +20,8 @@ package struct BackupContext: Sendable {
     var host: any BackupHost
     /// nil in simulations.
     var access: AccessParts?
+    /// nil in simulations.
+    var history: DiskHistory?
     var random: RandomSource
     var logger: Logger
     /// Per-app lock, so that no restore installs data that a newer one is deleting.
@@ -32,6 +34,7 @@ package struct BackupContext: Sendable {
         reconciler: Reconciler,
         host: any BackupHost,
         access: AccessParts?,
+        history: DiskHistory? = nil,
         random: RandomSource = .system,
         logger: Logger
     ) {
@@ -40,6 +43,7 @@ package struct BackupContext: Sendable {
         self.reconciler = reconciler
         self.host = host
         self.access = access
+        self.history = history
         self.random = random
         self.logger = logger
     }

@@ -114,6 +114,7 @@ package final class BackupCoordinator: Sendable {
         response.backups = catalog.backups.map { backup in
             var info = backup.info
             info.abandoned = catalog.isAbandoned(backup)
+            info.otherMachine = backup.isOfThisDisk == false
             return info
         }
         // The cause may have been fixed since, so each error says when it happened.
@@ -161,7 +162,7 @@ package final class BackupCoordinator: Sendable {
     package func verify(by requester: Requester, report: @escaping BackupReporter) async throws {
         try await interruptibly(report) { [self] in
             let session = try context.session(at: context.settings().location, for: requester, report: report)
-            let catalog = try await session.repository.catalog()
+            let catalog = try await session.catalog()
             try await readBack(part: 1, of: 1, catalog, in: session)
             await record(.damage, nil)
             let latest = try catalog.backup(at: "")
@@ -267,6 +268,10 @@ package final class BackupCoordinator: Sendable {
         await retirement.notice(stored, settings: try context.settings())
         if let problem = retirement.problem { session.warn(problem) }
         let catalog = context.view(of: stored)
+        if catalog.isForked(series), !stored.isForked(series) {
+            // A cluster restore must know this before the next backup makes it choose wrongly.
+            try await session.record(catalog.retirements.filter { $0.subject == .fork(series: series) })
+        }
         guard !catalog.isDuplicate(series) else {
             let problem = "another cluster backs up to \(session.repository.location.url)"
             throw StellarError(

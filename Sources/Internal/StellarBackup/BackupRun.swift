@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarPeers
 import StellarState
 import StellarStore
 import StellarSystem
@@ -154,6 +155,8 @@ extension BackupContext {
         )
         backup.sequence = catalog.nextSequence
         backup.author = ownKey
+        backup.mark = history?.advance(beginningRun: true)
+        backup.address = cluster.store.addresses(of: own).flatMap { ($0.public + $0.local).first }
         backup.scope = scope
         return backup
     }

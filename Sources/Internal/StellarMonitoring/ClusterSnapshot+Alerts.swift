@@ -14,7 +14,7 @@ extension ClusterSnapshot {
 
     /// The cluster's current problems, the most severe first.
     package var alerts: [Alert] {
-        let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + hostAlerts + diskAlerts + proxyAlerts
+        let ofNodes: [Alert] = nodeAlerts + runtimeAlerts + hostAlerts + forkAlerts + diskAlerts + proxyAlerts
         let all =
             ofNodes + memoryAlerts + services.compactMap(alert) + siteAlerts + deployAlerts
             + jobs.compactMap(alert) + volumeAlerts + backupAlerts + certificateAlerts + receiverAlerts
@@ -78,6 +78,18 @@ extension ClusterSnapshot {
                 subject: node.name,
                 severity: .critical,
                 summary: "On \(node.name), \(problem)",
+                hint: "\(Remedy("cluster", "health"))"
+            )
+        }
+    }
+
+    private var forkAlerts: [Alert] {
+        forks.map { node in
+            Alert(
+                kind: Alert.diskCopied,
+                subject: node,
+                severity: .critical,
+                summary: "The disk of \(node) was copied to another machine, or reverted to a snapshot",
                 hint: "\(Remedy("cluster", "health"))"
             )
         }
@@ -365,6 +377,9 @@ extension Alert {
     /// Critical. A check of `stellar doctor` fails on a node, for example because a firewall blocks containers or a program is
     /// missing. Each node runs them once a minute. Drained nodes are excluded.
     static let hostProblem = "host_problem"
+    /// Critical. Another machine has run with a copy of a node's disk, or the disk was reverted to a snapshot. It ends with
+    /// `sctl node uncordon NODE --reinstate`.
+    static let diskCopied = "disk_copied"
     /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"
     /// Warning. Some replicas of a service are not ready, or fail their health check. Critical if none is ready, and info while they are only

@@ -98,6 +98,8 @@ package struct ClusterSnapshot: Sendable {
     var proxyCrashes: [String: Int] = [:]
     /// See `Tables.hostProblems`.
     var hostProblems: [String: [String]] = [:]
+    /// The nodes whose disk was copied or reverted.
+    var forks: [String] = []
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []
     /// nil if nightly backups are off.
@@ -143,6 +145,7 @@ extension ClusterSnapshot {
         volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
         for name in up.sorted() {
             hostProblems[name] = store.get(name, from: Tables.hostProblems)
+            if store.forkProblem(of: name) != nil { forks.append(name) }
             proxyCrashes[name] = store.get(name, from: Tables.proxyCrashes)
             certificateErrors.merge(store.get(name, from: Tables.certificateErrors) ?? [:]) { first, _ in first }
         }

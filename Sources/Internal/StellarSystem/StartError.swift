@@ -17,6 +17,8 @@ package struct DaemonExitStatus: Sendable, Hashable {
 
     /// A failure that a restart may fix.
     package static let failure = DaemonExitStatus(rawValue: 1)
+    /// EX_DATAERR: the store is damaged or incomplete.
+    package static let badData = DaemonExitStatus(rawValue: 65)
     /// EX_NOPERM: the daemon lacks the privileges that it needs.
     package static let notPermitted = DaemonExitStatus(rawValue: 77)
     /// EX_CONFIG: the configuration is invalid.

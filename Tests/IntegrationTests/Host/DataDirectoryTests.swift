@@ -81,7 +81,7 @@ struct DataDirectoryTests {
                 for index in range { damaged[index] = 0xA5 }
                 try TemporaryDirectory.write(damaged, to: path)
                 let refusal = try await host.refusal([])
-                #expect(refusal.status == 1)
+                #expect(refusal.status == 65)
                 #expect(
                     refusal.message.contains("stellar: ") && refusal.message.contains("\(path) is damaged"),
                     "\(refusal.message)"

@@ -107,13 +107,13 @@ struct StoreClockTests {
         #expect(bench.machines[0].clock.last.epoch == 1)
     }
 
-    @Test func isolatedNodeDoesNotStartEpoch() {
+    @Test func theOnlyNodeBeginsAnEpochOnceItsClockIsRight() {
         let bench = StoreBench(1)
         bench.clockErrors[0] = Self.year
         bench.write("k", "v", at: 0)
         bench.clockErrors[0] = 0
         for _ in 0..<4 { bench.pass(601, at: 0) }
-        #expect(bench.machines[0].clock.last.epoch == 0)
+        #expect(bench.machines[0].clock.last.epoch == 1)
     }
 
     @Test func stampsAreOrderedByEpochFirst() {

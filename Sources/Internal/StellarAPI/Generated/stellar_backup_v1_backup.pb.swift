@@ -293,6 +293,9 @@ public nonisolated struct BackupInfo: Sendable {
   /// Whether a node made it after being replaced or removed. Only its id selects it for a restore. Set by Backups.List.
   public var abandoned: Bool = false
 
+  /// Whether it is abandoned because a copy of the called node's disk made it, or that disk before it was reverted.
+  public var otherMachine: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -867,7 +870,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Info"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{3}before_restore\0\u{2}\u{5}abandoned\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{3}before_restore\0\u{2}\u{5}abandoned\0\u{3}other_machine\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -886,6 +889,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 9: try { try decoder.decodeSingularStringField(value: &self.scope) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.beforeRestore) }()
       case 15: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
+      case 16: try { try decoder.decodeSingularBoolField(value: &self.otherMachine) }()
       default: break
       }
     }
@@ -929,6 +933,9 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if self.abandoned != false {
       try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 15)
     }
+    if self.otherMachine != false {
+      try visitor.visitSingularBoolField(value: self.otherMachine, fieldNumber: 16)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -944,6 +951,7 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
     if lhs.scope != rhs.scope {return false}
     if lhs.beforeRestore != rhs.beforeRestore {return false}
     if lhs.abandoned != rhs.abandoned {return false}
+    if lhs.otherMachine != rhs.otherMachine {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -533,6 +533,9 @@ public nonisolated struct PeerNodeStoreStatusResponse: Sendable {
   /// Clears the value of `store`. Subsequent reads from it will return its default value.
   public mutating func clearStore() {self._store = nil}
 
+  /// Whether the node knows that its disk was copied or reverted.
+  public var isForked: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1458,7 +1461,7 @@ nonisolated extension PeerNodeRoundTripsResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension PeerNodeStoreStatusResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeStoreStatusResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}store\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}store\0\u{3}is_forked\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1467,6 +1470,7 @@ nonisolated extension PeerNodeStoreStatusResponse: SwiftProtobuf.Message, SwiftP
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularMessageField(value: &self._store) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.isForked) }()
       default: break
       }
     }
@@ -1480,11 +1484,15 @@ nonisolated extension PeerNodeStoreStatusResponse: SwiftProtobuf.Message, SwiftP
     try { if let v = self._store {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
     } }()
+    if self.isForked != false {
+      try visitor.visitSingularBoolField(value: self.isForked, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerNodeStoreStatusResponse, rhs: PeerNodeStoreStatusResponse) -> Bool {
     if lhs._store != rhs._store {return false}
+    if lhs.isForked != rhs.isForked {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

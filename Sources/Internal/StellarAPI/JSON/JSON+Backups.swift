@@ -3,7 +3,8 @@
 extension BackupInfo: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "time": time, "complete": complete, "abandoned": abandoned, "apps": apps, "size": size,
+            "id": id, "time": time, "complete": complete, "abandoned": abandoned, "other_machine": otherMachine,
+            "apps": apps, "size": size,
             "parts": parts,
             "missing": missing, "omitted": omitted, "scope": scope, "before_restore": beforeRestore,
         ]

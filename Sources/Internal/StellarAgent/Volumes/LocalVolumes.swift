@@ -17,7 +17,8 @@ struct LocalVolumes: Sendable {
     init(node: String, statuses: [VolumeStatus], trash: [TrashedVolume], catalog: VolumeCatalog) {
         self.node = node
         self.statuses = Dictionary(statuses.map { ($0.volume, $0) }) { first, _ in first }
-        ownClaims = statuses.map(\.claim) + (statuses + trash.map(\.status)).flatMap(\.handover)
+        ownClaims =
+            statuses.filter { !$0.isUnidentified }.map(\.claim) + (statuses + trash.map(\.status)).flatMap(\.handover)
         self.catalog = catalog
         self.catalog.add(ownClaims)
     }
@@ -66,7 +67,8 @@ struct LocalVolumes: Sendable {
     /// The volumes whose local data was, but no longer is, the undisputed primary. Containers that still use these volumes must
     /// be stopped.
     var fenced: [VolumeID] {
-        statuses.values.filter { $0.role != .copy && primary($0.volume) == nil }.map(\.volume).sorted()
+        statuses.values.filter { $0.role != .copy && !$0.isUnidentified && primary($0.volume) == nil }.map(\.volume)
+            .sorted()
     }
 
     /// Returns this node's copy of the volume if it is newer than the data that the primary is sending. That happens when the

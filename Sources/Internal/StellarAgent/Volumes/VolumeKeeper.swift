@@ -132,7 +132,8 @@ package actor VolumeKeeper {
         let report = VolumeReport(
             volume,
             catalog: local.catalog,
-            holders: store.volumes(of: volume.app).filter { $0.node != node || local.statuses[$0.id] == $0.status },
+            holders: store.volumes(of: volume.app).filter { $0.node != node }
+                + local.statuses.values.map { NodeVolume(node: node, status: $0) },
             available: await nodes.nodes().availableIDs,
             store: store
         )
@@ -195,7 +196,9 @@ package actor VolumeKeeper {
             }
         }
         for var status in local.statuses.values.sorted(by: { $0.volume < $1.volume }) {
-            guard let mark = needsAdmin(status.volume), mark != status.needsAdmin else { continue }
+            guard !status.isUnidentified, let mark = needsAdmin(status.volume), mark != status.needsAdmin else {
+                continue
+            }
             status.needsAdmin = mark
             try await write(status, &local)
         }

@@ -8,6 +8,8 @@ struct AppSource: Sendable {
     let app: String
     private var base: (backup: BackupCatalog.Backup, manifest: BackupManifest)
     private var hasData = false
+    /// The volumes that keep their current data.
+    private var kept: Set<VolumeID> = []
     /// Whether a backup had all of the app, so that older ones have nothing to add.
     private var isDone = false
     /// Says which parts come from an older backup than the settings, and how to get a consistent state instead.
@@ -61,6 +63,29 @@ struct AppSource: Sendable {
 
     private var desired: DesiredApp? { base.manifest.state.desiredApp(named: app) }
 
+    /// Leaves out the data of volumes that are still there.
+    mutating func leaveOut(_ volumes: Set<VolumeID>) {
+        kept = volumes.filter { $0.app == app }
+        base.manifest.volumes.removeAll { volumes.contains($0.status.volume) }
+        guard !kept.isEmpty else { return }
+        // Only a dump that fills nothing but lost volumes overwrites no newer data.
+        base.manifest.dumps.removeAll { $0.replaces.isEmpty || !volumes.isDisjoint(with: $0.replaces) }
+        base.manifest.spareDumps = []
+    }
+
+    /// Why the backup's release must not run on the volumes that are kept; nil if it may.
+    func versionProblem(with primaries: [VolumeStatus]) -> String? {
+        guard let desired,
+            let newer = primaries.first(where: { status in
+                kept.contains(status.volume)
+                    && status.lastUse.map { $0.code != desired.use(of: status.volume).code } == true
+            })
+        else { return nil }
+        return
+            "it has its volumes and secrets, but was not started, because another version than the backup's has used "
+            + "volume \(newer.volume). Deploy the current one: \(Remedy("deploy"))"
+    }
+
     /// The volumes that had data and should have been saved, but are in none of the backups so far.
     var missingVolumes: Set<VolumeID> {
         guard !backup.apps.contains(app) else { return [] }
@@ -69,7 +94,7 @@ struct AppSource: Sendable {
             let users = desired?.app.services(using: volume) ?? []
             return volume.app == app && (users.isEmpty || users.contains { $0.backsUp(volume) })
         }
-        return expected.subtracting(base.manifest.volumes.map(\.status.volume))
+        return expected.subtracting(kept).subtracting(base.manifest.volumes.map(\.status.volume))
             .subtracting(base.manifest.dumps.flatMap(\.replaces))
     }
 
@@ -102,6 +127,7 @@ struct AppSource: Sendable {
         let dumps = base.manifest.dumps.map(\.replica).filter { $0.app == app }.map { "the dump of \($0)" }
         let parts = (volumes + dumps).joined(separator: ", ")
         return "\(app) from \(backup.title)" + (parts.isEmpty ? "" : ", with \(parts)")
+            + (kept.isEmpty ? "" : ", keeping the current data of \(kept.sorted().names)")
     }
 
     /// Warns that the app comes back with a failed version, or without an unfinished one; nil if it does neither.

@@ -30,7 +30,7 @@ extension BackupContext {
 ///
 /// 1. One transaction writes the cluster-wide records and a ``ClusterRestoreStatus``.
 /// 2. The node adopts the old CA, and the client restarts the daemon. The node keeps its own gossip key.
-/// 3. The images and the apps are restored.
+/// 3. The images and the apps are restored. A single server that has lost only its store keeps its CA and its volumes.
 /// 4. Once all data is back, the old cluster is recorded as replaced, and backups are turned on. An app that has its data but
 ///    does not run, for example because its image is gone, does not hold this up.
 private struct ClusterRestore {
@@ -77,14 +77,15 @@ private struct ClusterRestore {
         let sequence = max(status.sequence, backup.sequence &+ 1)
         status.sequence = sequence
         let candidates = catalog.sources(for: backup, selection: status.selection, before: sequence)
-        let sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
+        var sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
+        if earlier == nil { status.keptVolumes = try volumesToKeep(in: manifest.state) }
+        for index in sources.indices { sources[index].leaveOut(status.keptVolumes) }
         if earlier == nil || earlier?.backup != backup.id {
             announce(sources.filter { !status.restored.contains($0.app) }, from: backup, in: catalog)
         }
 
         let needsIdentity = status.cluster != nil && status.cluster != context.access?.identity.own.cluster
         let latest = try await latestState(after: backup, in: catalog, of: status.cluster) ?? manifest.state
-        if earlier == nil { try checkCanAdoptIdentity(of: latest) }
         // Every run checks this, because the old cluster may have come back since the last one.
         if !request.rehearsal {
             try await checkIsGone(latest)
@@ -96,7 +97,9 @@ private struct ClusterRestore {
         }
         if earlier == nil || needsIdentity {
             if earlier == nil { try await begin(status, chosen: manifest.state, latest: latest, catalog: catalog) }
-            if let identity = context.access?.identity, let cluster = latest.cluster, let authority = latest.authority {
+            if needsIdentity, let identity = context.access?.identity, let cluster = latest.cluster,
+                let authority = latest.authority
+            {
                 try identity.adopt(authority, of: cluster)
                 return .with { $0.needsRestart = true }
             }
@@ -222,15 +225,21 @@ private struct ClusterRestore {
             throw occupied("is part of a cluster with other nodes")
         }
         let contents = [
-            ("apps", store.entries(in: Tables.apps)), ("volumes", store.entries(in: Tables.volumeClaims)),
-            ("secrets", store.entries(in: Tables.secrets)), ("backups", store.entries(in: Tables.backupSettings)),
+            ("apps", store.entries(in: Tables.apps)), ("secrets", store.entries(in: Tables.secrets)),
+            ("backups", store.entries(in: Tables.backupSettings)),
         ]
         for (name, entries) in contents where !entries.isEmpty { throw occupied("is already a cluster with \(name)") }
     }
 
-    private func checkCanAdoptIdentity(of state: ClusterState) throws {
-        guard let cluster = state.cluster, let identity = context.access?.identity else { return }
-        guard identity.own.cluster != cluster else { throw occupied("is a node of the original cluster") }
+    /// The volumes of this node, if it is the only node of the backup's cluster. Any other node must have none.
+    private func volumesToKeep(in state: ClusterState) throws -> Set<VolumeID> {
+        let catalog = store.volumeCatalog(of: nil)
+        guard let cluster = state.cluster, context.access?.identity.own.cluster == cluster else {
+            guard catalog.claims.isEmpty else { throw occupied("is already a cluster with volumes") }
+            return []
+        }
+        guard Array(state.nodes.keys) == [context.own] else { throw occupied("is a node of the original cluster") }
+        return Set(catalog.claims.filter(\.hasData).map(\.volume))
     }
 
     /// Refuses to make a second cluster that would run the same jobs and write to the same backups.
@@ -317,6 +326,8 @@ private struct ClusterRestore {
     ) async throws {
         session.step("Restoring logins, secrets and certificates")
         var changes = Tables.changes(rebuildingFrom: chosen.entries, latest: latest.entries)
+        // A server that restores its own store keeps its key.
+        changes.removeAll { $0.key == context.ownKey.map(Tables.revokedCertificates.storeKey) }
         // The table of secrets lags behind the versions that the apps use, and an app may be deployed instead of restored.
         let current = chosen.desiredApps.map(\.app).flatMap { app in
             app.secretVersions.sorted(by: <).map { Tables.secrets.put($0.value, at: NestedKey(app.name, $0.key)) }
@@ -360,7 +371,12 @@ private struct ClusterRestore {
             failures.append("pushed images: \(StellarError(of: error).message)")
         }
         var lackingImages: [String] = []
-        var queue = RestoreQueue(sources.map(\.app).filter { !status.restored.contains($0) })
+        let pending = sources.filter { !status.restored.contains($0.app) }
+        let outdated = pending.compactMap { source in
+            isDeployed(source.app)
+                ? nil : source.versionProblem(with: store.primaries(of: source.app)).map { (source.app, $0) }
+        }
+        var queue = RestoreQueue(pending.map(\.app).filter { app in !outdated.contains { $0.0 == app } })
         while let app = queue.next(), let source = sources.first(where: { $0.app == app }) {
             try Task.checkCancellation()
             do {
@@ -375,7 +391,7 @@ private struct ClusterRestore {
             }
         }
         try Task.checkCancellation()
-        let reasons = lackingImages + queue.failures.map { "\($0.app): \($0.reason)" }
+        let reasons = lackingImages + outdated.map { "\($0): \($1)" } + queue.failures.map { "\($0.app): \($0.reason)" }
         if failures.isEmpty, queue.failures.map(\.app).allSatisfy(isDeployed) {
             return reasons + sources.compactMap(\.loss)
         }

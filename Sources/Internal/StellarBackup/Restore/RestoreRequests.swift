@@ -225,9 +225,11 @@ extension BackupSession {
             }
             try catalog.checkNoneIsHidden(after: backup, at: at)
             if let other = abandoned, other.time > backup.time, failing == nil {
-                skipped.append(
-                    "\(other.title) is of a server that was replaced or removed; to use it, add --at \(other.id)"
-                )
+                let origin =
+                    other.isOfThisDisk == false
+                    ? "a copy of this server, or of this one before its disk was reverted"
+                    : "a server that was replaced or removed"
+                skipped.append("\(other.title) is of \(origin); to use it, add --at \(other.id)")
             }
             let chosen = ChosenBackup(backup: backup, manifest: manifest, skipped: skipped.map { "the newer \($0)" })
             if at.isEmpty, names.volume == nil, desired?.isStuckOnMigratedData == true {

@@ -13,16 +13,24 @@ extension BackupCatalog {
         return series
     }
 
-    /// Whether a node made the backup after it was replaced or removed.
+    /// Whether two machines have made backups of this series.
+    func isForked(_ series: Int64) -> Bool { retirements.contains { $0.subject == .fork(series: series) } }
+
+    /// Whether the backup may be of another machine than the one that asks.
+    func isAmbiguous(_ backup: Backup) -> Bool { backup.isOfThisDisk != true && isForked(backup.series) }
+
+    /// Whether a node made the backup after it was replaced or removed, or another machine made it with this node's key.
     ///
     /// - Parameter series: the cluster that asks. Its own replacement does not count.
     func isAbandoned(_ backup: Backup, for series: Int64 = .max) -> Bool {
-        retirements.contains { record in
+        guard backup.isOfThisDisk != false else { return true }
+        return retirements.contains { record in
             guard record.applies(toSeries: backup.series, key: backup.author) else { return false }
             switch record.subject {
             case .clusters(let successor): return successor <= series && backup.sequence >= record.sequence
             // The removal may have been recorded late, because the storage was down.
             case .node: return backup.sequence >= record.sequence || backup.time > record.time
+            case .fork: return false
             }
         }
     }

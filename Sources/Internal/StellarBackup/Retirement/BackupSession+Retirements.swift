@@ -3,6 +3,7 @@ import StellarAPI
 import StellarPeers
 import StellarState
 import StellarStore
+import StellarSystem
 
 extension BackupContext {
     /// The number of latest removals that are recorded. It bounds restic's command line.
@@ -30,8 +31,16 @@ extension BackupContext {
         {
             records.append(Retirement(.clusters(before: settings.series), sequence: sequence, time: settings.series))
         }
+        if catalog.backups.contains(where: { $0.series == settings.series && isOfThisDisk($0) == false }) {
+            records.append(Retirement(.fork(series: settings.series), sequence: next, time: clock.unixSeconds))
+        }
         let recorded = Set(catalog.retirements.map(\.subject))
         return records.filter { !recorded.contains($0.subject) && Retirement(tag: $0.tag) != nil }
+    }
+
+    /// nil unless this node's key made the backup.
+    private func isOfThisDisk(_ backup: BackupCatalog.Backup) -> Bool? {
+        backup.author == ownKey ? backup.mark.flatMap { history?.contains($0) } : nil
     }
 
     /// The backups as this cluster sees them. It knows its own members better than the location does.
@@ -41,6 +50,9 @@ extension BackupContext {
             cluster.store.rows(in: Tables.credentials).map { Retirement.Subject.node(key: $0.value.fingerprint) }
         )
         catalog.retirements.removeAll { members.contains($0.subject) }
+        for (index, backup) in stored.backups.enumerated() {
+            catalog.backups[index].isOfThisDisk = isOfThisDisk(backup)
+        }
         catalog.retirements += retirements(missingFrom: catalog)
         return catalog
     }

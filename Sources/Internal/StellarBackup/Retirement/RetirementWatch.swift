@@ -1,6 +1,7 @@
 import Logging
 import StellarAPI
 import StellarCore
+import StellarPeers
 import StellarState
 import StellarStore
 import StellarSystem
@@ -98,6 +99,8 @@ package final class RetirementWatch: Sendable {
 
     /// Makes this node and the nodes that it can reach accept changes again. It needs no storage, and later records at the same
     /// location cannot undo it.
+    ///
+    /// If this node was not retired, but its disk was copied or reverted, this makes it the real one instead.
     package func reinstate(_ node: String) async throws {
         guard node == context.own else {
             throw StellarError(
@@ -105,9 +108,25 @@ package final class RetirementWatch: Sendable {
                 "this command reached \(context.own); run it on the node to reinstate, or choose that node with --addr"
             )
         }
-        guard await refusesChanges(waiting: Self.changeLimit), let url = settings?.location.url else { return }
+        guard await refusesChanges(waiting: Self.changeLimit), let url = settings?.location.url else {
+            return try await endFork()
+        }
         let nodes = Set(await context.cluster.nodes().availableIDs + [node]).sorted()
         try await context.publish(nodes.map { Tables.reinstatements.put(url, at: $0) })
+    }
+
+    /// Begins a new series of backups, and retires the other machine, which still has the old one.
+    private func endFork() async throws {
+        if context.history?.hasForkInBackups == true, var settings, retirement == nil {
+            let session = try context.session(at: settings.location, for: .daemon)
+            let catalog = try await session.catalog()
+            settings.series = catalog.nextSeries(now: now)
+            // The record would otherwise retire this node too.
+            try await context.publish([Tables.backupSettings.put(settings, at: .only)])
+            let record = Retirement(.clusters(before: settings.series), sequence: catalog.nextSequence, time: now)
+            try await session.record([record])
+        }
+        try await context.history?.forgetOthers()
     }
 
     // MARK: The location
@@ -161,8 +180,14 @@ package final class RetirementWatch: Sendable {
         return catalog
     }
 
-    /// Remembers a record about this node, if the catalog has one.
+    /// Remembers a record about this node, if the catalog has one, or that two machines have made its backups.
     func notice(_ catalog: BackupCatalog, settings: BackupSettings) async {
+        if store.backupSettings == settings, !settings.predatesRotation,
+            context.view(of: catalog).isForked(settings.series),
+            catalog.backups.contains(where: { $0.author == context.ownKey })
+        {
+            try? await context.history?.noteForkInBackups()
+        }
         // A rotation says that removed nodes are not trusted, and they can still write to this location.
         guard store.backupSettings?.predatesRotation == false, retirement == nil,
             let record = catalog.retirements.first(where: { $0.applies(toSeries: settings.series, key: context.ownKey) }

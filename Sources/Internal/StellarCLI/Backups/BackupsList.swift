@@ -81,7 +81,7 @@ struct BackupsList: Verb {
     }
 
     private func status(of backup: BackupInfo) -> String {
-        if backup.abandoned { return "abandoned" }
+        if backup.abandoned { return backup.otherMachine ? "other machine" : "abandoned" }
         if !backup.beforeRestore.isEmpty { return "before restore" }
         if backup.complete { return "complete" }
         return !backup.scope.isEmpty && backup.missing.isEmpty ? "one app" : "partial"

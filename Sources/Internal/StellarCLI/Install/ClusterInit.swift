@@ -21,7 +21,8 @@ struct ClusterInit: Verb {
 
             With --restore, the server gets the apps, data, certificates and logins of a lost cluster from its \
             backups. If the restore is interrupted, run the same command again to continue. Once all data is back, \
-            the server becomes your current context, and old servers that start again refuse changes.
+            the server becomes your current context, and old servers that start again refuse changes. A single server \
+            whose store is damaged can restore itself, and keeps its volumes.
 
             EXAMPLES:
               sctl cluster init root@203.0.113.7
@@ -81,6 +82,9 @@ struct ClusterInit: Verb {
         installer.setAddress(installer.facts.network.preferred)
         try installer.findPublicAddress()
         installer.noteAddresses()
+        if storage != nil, !rehearsal, let kept = try installer.host.run("retire_store").split(separator: "\n").last {
+            console.note("Moved the damaged store to \(kept). The volumes keep their data.".singleLine)
+        }
         try installer.start()
         let previous = SavedContext.current()?.name
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }

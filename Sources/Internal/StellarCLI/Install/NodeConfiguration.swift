@@ -8,7 +8,7 @@ struct NodeConfiguration: Equatable {
     private static let perNode = [
         "NodeID", "NodeLabels", "GRPCAddress", "ClusterAddress", "AdvertiseAddress", "Peers", "JoinToken", "DataDir",
         "StateDir", "GatewayAddress", "EventsAddress", "EventsClusterAddress", "EventsHTTPAddress", "PublicAddress",
-        "PeerCredential",
+        "PeerCredential", "MayCreateCluster",
     ]
 
     private var members: [JSONNode.Member] = []
@@ -26,6 +26,11 @@ struct NodeConfiguration: Equatable {
     subscript(name: String) -> String? {
         get { index(of: name).flatMap { members[$0].node.scalar } }
         set { set(name, to: newValue.map { JSONNode(.string($0)) }) }
+    }
+
+    var mayCreateCluster: Bool {
+        get { self["MayCreateCluster"] != "false" }
+        set { set("MayCreateCluster", to: newValue ? nil : JSONNode(.bool(false))) }
     }
 
     var apiPort: Int { self["GRPCAddress"]?.split(separator: ":").last.flatMap { Int($0) } ?? 9000 }

@@ -63,8 +63,8 @@ struct NodeUncordon: Verb {
 
     @Flag(
         help: ArgumentHelp(
-            "Also make the node accept changes again after it was removed, or replaced by a restored cluster. Run this "
-                + "on the node, or choose it with --addr. It does not rejoin the other cluster."
+            "Also declare this the real node: after it was removed or replaced by a restored cluster, or after its disk "
+                + "was copied or reverted. Run this on the node, or choose it with --addr. It does not rejoin another cluster."
         )
     )
     var reinstate = false
@@ -73,10 +73,7 @@ struct NodeUncordon: Verb {
         let node = try argument.name
         if reinstate {
             try await withClient { try await $0.backups.reinstate(.with { $0.node = node }) }
-            console.note(
-                "\(node) accepts changes. If you keep it, choose a new backup location: \(Remedy("backups", "setup", "URL"))"
-                    .singleLine
-            )
+            console.note("\(node) is reinstated. To see what is left to do: \(Remedy("cluster", "health"))".singleLine)
         }
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")

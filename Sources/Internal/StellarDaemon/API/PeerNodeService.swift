@@ -155,6 +155,7 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.storeStatus) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeStoreStatusResponse()
                 response.store = cluster.storeHere()
+                response.isForked = cluster.store.forkProblem(of: cluster.own.id) != nil
                 return response
             },
             .unary(StellarMethods.PeerNode.quarantine) { (_: Google_Protobuf_Empty, _) in

@@ -307,6 +307,15 @@ package struct DaemonSettings: Sendable {
             a join token.
             """
     )
+    let mayCreateCluster = Setting(
+        "MayCreateCluster",
+        default: true,
+        flag: .hidden("may-create-cluster"),
+        help: """
+            Whether the daemon may create a cluster if its data directory has none. The installer turns this off once the \
+            node runs, so that a disk that is not mounted does not lead to an empty cluster.
+            """
+    )
     let joinToken = Setting(
         "JoinToken",
         default: "",

@@ -64,6 +64,12 @@ enum AccessArea {
     }
 
     private static func found(_ configuration: DaemonConfiguration, _ logger: Logger) throws -> NodeIdentity {
+        guard configuration.mayCreateCluster else {
+            throw StartError(
+                "\(configuration.dataDirectory) lacks this node's keys. If its disk is not mounted, mount it. To create "
+                    + "a new cluster or restore one instead, run: \(Remedy("cluster", "init", "USER@HOST"))"
+            )
+        }
         let file = KeyringFile(path: configuration.keyringPath)
         var random = SystemRandomNumberGenerator()
         // Save the identity last, so that its presence means that the other files exist too.

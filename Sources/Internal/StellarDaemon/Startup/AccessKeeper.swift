@@ -132,7 +132,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     /// Disconnects clients with expired certificates, so that a shell cannot outlive its login. Nodes are exempt,
     /// because their connections outlast renewals.
     private func closeExpired(_ clock: CertificateClock) {
-        let now = clock.now.median
+        let now = clock.now.forLogins
         server.closeConnections { $0.certificate?.expiry ?? now < now && $0.identity?.role != .node }
     }
 }

@@ -75,6 +75,7 @@ extension DaemonParts {
             loop { [traffic] in await traffic.ports.run() }, loop { [traffic] in await traffic.services.run() },
             runtime.guards,
             loop { [runtime] in await runtime.images.run() },
+            loop { [context, disk] in await disk.history.run(clock: context.clock, logger: context.logger("store")) },
             loop { [backups] in await backups?.run() },
             loop { [backups] in await backups?.retirement.run() },
             loop { [context] in await HostWatch(context: context, store: store).run() },

@@ -209,6 +209,7 @@ extension DaemonParts {
                 dataDirectory: context.configuration.dataDirectory
             ),
             access: control.access,
+            history: disk.history,
             logger: context.logger("backups")
         )
     }

@@ -14,6 +14,7 @@ struct StoreArea: Sendable {
     var addresses: IPAllocator
     var directory: ServiceDirectory
     var leases: LeaseTable
+    var history: DiskHistory
 
     /// Explains why this version cannot read the database; nil if it can. Changes nothing.
     static func formatProblem(_ configuration: DaemonConfiguration) -> Finding? {
@@ -35,7 +36,12 @@ struct StoreArea: Sendable {
         let configuration = context.configuration
         let path = "\(configuration.dataDirectory)/stellar.db"
         try Disk.requireSecret(StorageKeys.path(forDatabase: path))
-        let database = try await Database.open(path: path)
+        let database: Database
+        do { database = try await Database.open(path: path) } catch let error as StorageError
+            where error.code == .corrupt
+        {
+            throw DiskHistory.lostStore(error.message, in: configuration.dataDirectory)
+        }
         context.resources.add { await database.close() }
         await database.use(context.reserve)
         try await claim(database, configuration)
@@ -46,6 +52,17 @@ struct StoreArea: Sendable {
             node: configuration.nodeID,
             configuration: replication,
             logger: context.logger("store")
+        )
+        let history = DiskHistory(
+            identity: context.identity,
+            store: store,
+            dataDirectory: configuration.dataDirectory,
+            identityDirectory: configuration.identityPath
+        )
+        try history.checkStoreIsWhole()
+        try await history.checkIsOriginal(
+            stateDirectory: configuration.stateDirectory,
+            logger: context.logger("access")
         )
         context.problems.register(.containers) { [store.problem].compactMap { $0 } }
         context.problems.register(.node) { problems(of: store) }
@@ -63,7 +80,8 @@ struct StoreArea: Sendable {
             store: store,
             addresses: addresses,
             directory: directory,
-            leases: LeaseTable(in: configuration.stateDirectory)
+            leases: LeaseTable(in: configuration.stateDirectory),
+            history: history
         )
     }
 
@@ -75,6 +93,7 @@ struct StoreArea: Sendable {
                 ? nil : "\(quarantined) quarantined writes; accept or drop them: \(Remedy("cluster", "quarantine"))",
             ClockCheck.problem(store.clockOffsets),
             ClockCheck.problem(lead: store.stampLead, absent: store.absentMembers), store.exchangeProblem,
+            store.forkProblem(of: store.node),
         ].compactMap { $0 }
     }
 

@@ -32,8 +32,10 @@ package struct CertificateTime {
 
     /// The clock readings in ascending order. Never empty.
     private let clocks: [Int64]
+    private let own: Int64
 
     init(own: Int64, offsets: [Duration] = []) {
+        self.own = own
         clocks = ([own] + offsets.map { own + $0.components.seconds }).sorted()
     }
 
@@ -41,6 +43,8 @@ package struct CertificateTime {
     /// until then.
     var earliest: Int64 { clocks[0] }
     package var median: Int64 { clocks[clocks.count / 2] }
+    /// The time by which logins expire. If the clocks are split evenly, this node believes its own.
+    package var forLogins: Int64 { min(max(own, clocks[(clocks.count - 1) / 2]), median) }
     /// The expiry time of a certificate that is issued now.
     package var expiry: Int64 { median + Self.lifetime }
 

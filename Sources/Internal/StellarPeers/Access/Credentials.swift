@@ -81,7 +81,7 @@ package struct Credentials: Sendable {
     /// Whether to reject a certificate that passed the TLS handshake. The handshake uses the cluster's slowest clock, a
     /// leniency that is meant only for nodes.
     package func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
-        owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
+        owner.role != .node && certificate.expiry < identity.clock.now.forLogins || records.refuses(owner, certificate)
     }
 
     /// Revokes all certificates and tokens of a login, and the tokens that it created.

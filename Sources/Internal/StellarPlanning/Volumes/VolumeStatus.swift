@@ -70,6 +70,14 @@ package struct VolumeStatus: StoredValue {
         self.createdAt = createdAt
     }
 
+    /// The status of data whose own status cannot be read. It counts as diverged, so an operator can export or promote it.
+    package init(unidentified volume: VolumeID) {
+        let claim = VolumeClaim(volume: volume, id: "", epoch: 0, generation: 0, node: nil)
+        self.init(claim: claim, role: .diverged, createdAt: 0)
+        needsAdmin = true
+    }
+
+    package var isUnidentified: Bool { claim.id.isEmpty }
     package var volume: VolumeID { claim.volume }
 
     /// Whether this is the data that `claim` names as the primary: either already the primary, or the copy that a move hands

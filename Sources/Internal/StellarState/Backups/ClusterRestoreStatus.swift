@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 
 /// How far `sctl cluster init --restore` has come, so that running it again continues from there.
 package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
@@ -16,6 +16,8 @@ package struct ClusterRestoreStatus: Sendable, Hashable, Codable {
     package var selection = ""
     /// Advice for each app whose data is not fully restored. It still applies after the app has been deployed.
     package var advice: [String: String] = [:]
+    /// The volumes that the node already had, because it had lost only its store.
+    @OmittedIfEmpty package var keptVolumes: Set<VolumeID> = []
 
     package init(backup: String, cluster: String?, sequence: Int64) {
         self.backup = backup

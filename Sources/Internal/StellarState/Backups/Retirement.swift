@@ -9,6 +9,8 @@ package struct Retirement: Sendable, Hashable, Codable {
         case clusters(before: Int64)
         /// A node that was removed, by the fingerprint of its key. Its name may have been reused.
         case node(key: String)
+        /// Two machines have made the backups of this series. It retires neither, but a new series ends it.
+        case fork(series: Int64)
     }
 
     package var subject: Subject
@@ -31,6 +33,8 @@ package struct Retirement: Sendable, Hashable, Codable {
         else { return nil }
         if parts[0] == "retired=clusters", let series = number(parts[1]) {
             self.init(.clusters(before: series), sequence: sequence, time: time)
+        } else if parts[0] == "retired=fork", let series = number(parts[1]) {
+            self.init(.fork(series: series), sequence: sequence, time: time)
         } else if parts[0] == "retired=node", parts[1].utf8.count <= 64,
             parts[1].allSatisfy({ $0.isASCII && $0.isHexDigit })
         {
@@ -43,6 +47,7 @@ package struct Retirement: Sendable, Hashable, Codable {
     package var tag: String {
         switch subject {
         case .clusters(let series): "retired=clusters:\(series):\(sequence):\(time)"
+        case .fork(let series): "retired=fork:\(series):\(sequence):\(time)"
         case .node(let key): "retired=node:\(key):\(sequence):\(time)"
         }
     }
@@ -52,14 +57,15 @@ package struct Retirement: Sendable, Hashable, Codable {
         switch subject {
         case .clusters(let successor): series < successor
         case .node(let removed): removed == key
+        case .fork: false
         }
     }
 
     /// Says what happened to a node that the record applies to.
     package func summary(for node: String) -> String {
         switch subject {
-        case .clusters:
-            "\(node) was replaced at \(WallClock.rfc3339(time)) by a restored cluster"
+        case .clusters, .fork:
+            "\(node) was replaced at \(WallClock.rfc3339(time)) by a restored cluster, or by the server that it is a copy of"
         case .node: "\(node) was removed from its cluster at \(WallClock.rfc3339(time))"
         }
     }

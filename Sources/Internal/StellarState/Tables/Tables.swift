@@ -24,6 +24,7 @@ package enum Tables {
         volumeBackups.layout,
         subnets.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout, hostProblems.layout,
+        diskMarks.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         replacedAuthorities.layout, removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout,
         revisionKey.layout,
@@ -241,6 +242,8 @@ package enum Tables {
     package static let certificateErrors: Table<String, [String: String]> = nodeTable("certificate-errors/")
     /// What `stellar doctor` would report as problems of each node's host, with the fixes. Sound hosts have no record.
     package static let hostProblems: Table<String, [String]> = nodeTable("host-problems/")
+    /// By node and ``DiskMark/run``.
+    package static let diskMarks: Table<NestedKey<String>, PublishedMark> = nodeTable("disk-marks/")
     /// When each node's proxy last crashed, in seconds since 1970.
     package static let proxyCrashes: Table<String, Int> = nodeTable("proxy-crashes/")
     /// Why the last delivery failed, by receiver.

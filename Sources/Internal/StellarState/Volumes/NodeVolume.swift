@@ -6,6 +6,11 @@ package struct NodeVolume: Sendable, Hashable {
     package var node: String
     package var status: VolumeStatus
 
+    package init(node: String, status: VolumeStatus) {
+        self.node = node
+        self.status = status
+    }
+
     package var id: VolumeID { status.volume }
 }
 

@@ -67,7 +67,7 @@ package struct Schema: Sendable {
         } catch let error as StorageError where error.code == .corrupt {
             throw StorageError(
                 .corrupt,
-                "\(path) is damaged (\(error.message)); move it and its -wal and -shm files away, or restore a backup"
+                "\(path) is damaged (\(error.message))"
             )
         }
     }

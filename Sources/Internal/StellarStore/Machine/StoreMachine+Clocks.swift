@@ -29,7 +29,7 @@ extension StoreMachine {
     mutating func checkLead(now: StoreTime) {
         let isAhead = stampLead(now: now) > configuration.epochLead
         defer { wasAhead = isAhead }
-        guard isAhead, wasAhead, clocks.latest(now: now.monotonic) != nil,
+        guard isAhead, wasAhead, clocks.latest(now: now.monotonic) != nil || members.isEmpty,
             waitedFor(now: now).allSatisfy({ alive.contains($0) })
         else { return }
         effects.append(.store(.beginEpoch))

@@ -40,7 +40,7 @@ struct VolumeDisk: Sendable {
     func volumes(of app: String?) throws -> [VolumeStatus] {
         try Disk.names(in: directory).compactMap { VolumeID($0) }.filter { app == nil || $0.app == app }
             .sorted().compactMap { id in
-                guard let status = status(in: folders.home(id)) else { return nil }
+                guard let status = status(of: id) else { return nil }
                 if status.volume != id {
                     // A rename was interrupted after its first step.
                     guard status.handover.contains(where: { $0.volume == id && $0.renamedTo == status.volume }),
@@ -50,6 +50,11 @@ struct VolumeDisk: Sendable {
                 try? remember(status)
                 return status
             }
+    }
+
+    /// nil if the volume has no data.
+    private func status(of id: VolumeID) -> VolumeStatus? {
+        status(in: folders.home(id)) ?? (VolumeFolders.isDirectory(folders.data(id)) ? .init(unidentified: id) : nil)
     }
 
     /// nil if the directory has no readable status, or no data.
@@ -208,7 +213,7 @@ struct VolumeDisk: Sendable {
     }
 
     private func requireExisting(_ id: VolumeID) throws {
-        guard status(in: folders.home(id))?.volume != id else { return }
+        guard status(of: id)?.volume != id else { return }
         throw StellarError(
             .failedPrecondition,
             "volume \(id) is no longer in \(directory); check that its disk is mounted"
