@@ -137,6 +137,7 @@ final class RemedyInterpreter: Sendable {
         outcome.withLock { $0.wasAsked = plan.discardsWrites }
         request.at = plan.backup
         request.beforeDeploy = false
+        request.noBackup = !plan.backsUpFirst && !plan.notBackedUp.isEmpty
         try await backups.restore(request) { if !$0.warning.isEmpty { self.show($0.warning) } }
     }
 

@@ -55,7 +55,7 @@ extension BackupCatalog.Backup {
         hostPaths = sizes("host-path") { NodePath($0) }
         missing = texts("missing")
         omitted = texts("omitted")
-        edition = texts("edition").first.flatMap { Int($0) } ?? 0
+        edition = texts("edition").first.flatMap { UInt16($0) }.map(Int.init) ?? 0
         scope = texts("scope").first
         beforeRestore = texts("before-restore").first
     }

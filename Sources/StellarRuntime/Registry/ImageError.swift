@@ -31,7 +31,10 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
     }
 
     package static func notOnAnyNode(_ reference: ImageReference) -> Self {
-        Self(.notFound, "no reachable node has the image \(reference); push it again, or start a node that has it")
+        Self(
+            .notFound,
+            "no reachable node has the image \(reference); push it again, or start a node that has it. If you have backups: \(Remedy("backups", "restore", "APP", "--images"))"
+        )
     }
 
     package var description: String { message }

@@ -129,7 +129,9 @@ struct OperatorModel: Hashable {
         guard let target = target(of: restore) else { return answer == .succeeded ? [] : [self] }
         let isGivingUp = restore == .undo && hold?.isUndo == false
         let isSaved = isGivingUp || isReversible && (hold == nil || hold?.before != nil)
-        let before = isSaved ? Point(state: state, volume: target.volume) : nil
+        var before = isSaved ? Point(state: state, volume: target.volume) : nil
+        // Only the volumes that are replaced are saved.
+        before?.state.data = state.data.filter { target.state.data[$0.key] != nil }
 
         var stuck = self
         stuck.beforeDeploy?.isPromised = restore == .beforeDeploy && target.isPromised

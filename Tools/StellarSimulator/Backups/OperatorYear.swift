@@ -16,7 +16,7 @@ import Synchronization
 /// After each command, the running services write a numbered row to their volumes. The idle months are skipped, not simulated.
 final class OperatorYear {
     enum Action {
-        case deploy, rollBack, rotateSecret, stopOrStart, remove, move, promote, loseDisk, backUp
+        case deploy, rollBack, rotateSecret, stopOrStart, remove, move, promote, loseDisk, backUp, jumpClock
         /// Backs up while the node of another volume is off, and then restores this volume.
         case restoreFromPartialBackup(volume: String)
         case restore(OperatorModel.Restore)
@@ -42,6 +42,8 @@ final class OperatorYear {
     private var models = [OperatorModel()]
     /// The last number that was used for a row, a version or a secret.
     private var counter = 0
+    /// Whether the last restore was refused with the advice to add `--no-backup`.
+    private var mustSkipBackup = false
 
     private var state: OperatorModel.State { models[0].state }
     private var canUndo: Bool { models.allSatisfy { $0.target(of: .undo) != nil } }
@@ -115,6 +117,7 @@ final class OperatorYear {
         case 33, 36, 37:
             .restore(models[0].replaced.keys.sorted().nonEmpty.map { .replaced(id: pick($0)) } ?? anyBackup(of: nil))
         case 34: .loseDisk
+        case 38: .jumpClock
         case 35 where isDeployed: .restoreFromPartialBackup(volume: pick(OperatorModel.volumes))
         default: .restore(anyBackup(of: nil))
         }
@@ -131,6 +134,7 @@ final class OperatorYear {
         case .promote: try promote()
         case .loseDisk: try loseDisk()
         case .backUp: try backUp()
+        case .jumpClock: try jumpClock()
         case .restoreFromPartialBackup(let volume): try restoreFromPartialBackup(volume)
         case .restore(let request): try restore(request)
         }
@@ -274,6 +278,21 @@ final class OperatorYear {
         try restore(latest)
     }
 
+    /// A clock that is far ahead for a while must delete nothing.
+    private func jumpClock() throws {
+        let node = pick(cluster.up)
+        // Let the items that have expired go first.
+        cluster.run(for: .seconds(70))
+        let trash = cluster.hosts[node].disk.trash.keys
+        terminal.history.append("the clock of n\(node) is 400 days ahead for two minutes")
+        cluster.clockErrors[node] = 400 * 86_400
+        cluster.run(for: .seconds(120))
+        cluster.clockErrors[node] = 0
+        guard trash.allSatisfy(cluster.hosts[node].disk.trash.keys.contains) else {
+            throw Violation(text: "the trash was emptied")
+        }
+    }
+
     // MARK: Backups and restores
 
     private func backUp() throws {
@@ -362,8 +381,9 @@ final class OperatorYear {
     private func attempt(_ restore: OperatorModel.Restore) throws -> OperatorModel.Answer {
         let fault = anyFault(among: Fault.Kind.allCases + [.crash, .crash, .badDump], probability: 0.45)
         let isTight = script == nil && random.chance(0.05)
+        let skipsBackup = exchange(&mustSkipBackup, with: false) || script == nil && random.chance(0.03)
         for host in cluster.hosts { host.disk.isTight = isTight }
-        let (text, request) = restore.command(discardsCurrent: isTight)
+        let (text, request) = restore.command(discardsCurrent: isTight, skipsBackup: skipsBackup)
         let plan = Mutex<BackupRestoreSummary?>(nil)
         let undoBackup = Mutex<String?>(nil)
         let result = try terminal.run(text, fault: fault, isCoordinated: true) { _, backups in
@@ -375,10 +395,16 @@ final class OperatorYear {
         let (summary, wayBack) = (plan.withLock { $0 } ?? .init(), undoBackup.withLock { $0 })
         terminal.history += summary.notBackedUp.map { "    not backed up: \($0)" }
         if let wayBack { terminal.history.append("    the state before is in \(wayBack)") }
+        if case .failure(let error) = result, error.message.contains("no backup can be made") {
+            mustSkipBackup = true
+            return try attempt(restore)
+        }
         let answer = OperatorModel.Answer(result, hadFault: fault != nil)
         let isReversible = summary.backsUpFirst && summary.notBackedUp.isEmpty
         let hasData = restore.volume.map { state.data[$0] != nil } ?? true
-        if answer == .succeeded, fault == nil, models[0].held == nil, hasData, !isReversible || wayBack == nil {
+        if answer == .succeeded, fault == nil, !skipsBackup, models[0].held == nil, hasData,
+            !isReversible || wayBack == nil
+        {
             throw Violation(text: "the replaced state should have been backed up")
         }
         let replaced = models[0].held == nil && !summary.deletesFirst && fault?.kind != .fullDisk ? state.data : [:]
@@ -469,12 +495,14 @@ final class OperatorYear {
 extension OperatorModel.Restore {
     fileprivate var volume: String? { if case .backup(_, let volume) = self { volume } else { nil } }
 
-    fileprivate func command(discardsCurrent: Bool) -> (text: String, request: BackupRestoreRequest) {
+    fileprivate func command(discardsCurrent: Bool, skipsBackup: Bool) -> (text: String, request: BackupRestoreRequest)
+    {
         var request = BackupRestoreRequest()
         request.name = SimulatedShop.name
         request.undo = self == .undo
         request.beforeDeploy = self == .beforeDeploy
         request.discardCurrent = discardsCurrent
+        request.noBackup = skipsBackup
         var text = request.undo ? "backups restore shop --undo" : "rollback shop --with-data"
         if case .replaced(let id) = self { (request.at, text) = (id, "backups restore shop --at \(id)") }
         if case .backup(let id, let volume) = self {
@@ -482,7 +510,7 @@ extension OperatorModel.Restore {
             request.at = id ?? ""
             text = "backups restore \(request.name)" + (id.map { " --at \($0)" } ?? "")
         }
-        return (text + (discardsCurrent ? " --discard-current" : ""), request)
+        return (text + (discardsCurrent ? " --discard-current" : "") + (skipsBackup ? " --no-backup" : ""), request)
     }
 }
 

@@ -193,6 +193,7 @@ struct AppRestore: Sendable {
         hold.copy = isCopy ? plan.name : nil
         hold.backup = backup?.id
         hold.undoBackup = previous?.id ?? current?.restore?.undoBackup
+        hold.isUndo = isUndo && !isGivingUp
         hold.postponed = plan.loaders
         if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
@@ -228,12 +229,13 @@ struct AppRestore: Sendable {
         if let wayBack { session.report(.with { $0.undoBackup = wayBack }) }
     }
 
-    /// If this fails, going on is better than leaving the app stopped, as long as the trash gets those writes.
+    /// If this fails, going on is better than leaving the app stopped, as long as only the last writes depend on the trash.
     private func saveLastWrites(in previous: UndoBackup) async throws {
         do {
             try await perform(.waitUntilUnused)
             try await previous.addLastWrites()
-        } catch  where erasing.isEmpty && !Task.isCancelled {
+        } catch  where !Task.isCancelled {
+            guard erasing.isEmpty, previous.hasAllVolumes else { throw UndoBackup.failure(StellarError(of: error)) }
             session.warn(
                 "backup \(previous.id) may lack the last writes, which stay in the trash for a day: \(StellarError(of: error).message)"
             )

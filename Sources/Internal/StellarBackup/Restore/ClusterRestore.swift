@@ -1,4 +1,5 @@
 package import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarHost
 import StellarNet
@@ -78,7 +79,7 @@ private struct ClusterRestore {
         status.sequence = sequence
         let candidates = catalog.sources(for: backup, selection: status.selection, before: sequence)
         var sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
-        if earlier == nil { status.keptVolumes = try volumesToKeep(in: manifest.state) }
+        if earlier == nil { status.keptVolumes = try await volumesToKeep(in: manifest.state) }
         for index in sources.indices { sources[index].leaveOut(status.keptVolumes) }
         if earlier == nil || earlier?.backup != backup.id {
             announce(sources.filter { !status.restored.contains($0.app) }, from: backup, in: catalog)
@@ -231,15 +232,18 @@ private struct ClusterRestore {
         for (name, entries) in contents where !entries.isEmpty { throw occupied("is already a cluster with \(name)") }
     }
 
-    /// The volumes of this node, if it is the only node of the backup's cluster. Any other node must have none.
-    private func volumesToKeep(in state: ClusterState) throws -> Set<VolumeID> {
-        let catalog = store.volumeCatalog(of: nil)
+    /// The volumes of this node, if it has lost the store of the backup's cluster. Any other node must have none.
+    private func volumesToKeep(in state: ClusterState) async throws -> Set<VolumeID> {
+        // The store may not list them yet.
+        let volumes = try await context.volumes.volumes(of: nil)
         guard let cluster = state.cluster, context.access?.identity.own.cluster == cluster else {
-            guard catalog.claims.isEmpty else { throw occupied("is already a cluster with volumes") }
+            guard volumes.isEmpty, store.entries(in: Tables.volumeClaims).isEmpty else {
+                throw occupied("is already a cluster with volumes")
+            }
             return []
         }
-        guard Array(state.nodes.keys) == [context.own] else { throw occupied("is a node of the original cluster") }
-        return Set(catalog.claims.filter(\.hasData).map(\.volume))
+        guard !request.rehearsal else { throw occupied("is a node of the original cluster") }
+        return Set(volumes.filter { $0.role == .primary }.map(\.volume))
     }
 
     /// Refuses to make a second cluster that would run the same jobs and write to the same backups.

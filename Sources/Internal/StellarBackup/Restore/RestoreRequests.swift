@@ -27,6 +27,12 @@ extension BackupSession {
         }
         try await restore.check(mayDiscard: request.discardCurrent)
         restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
+        if !isDryRun, !request.noBackup, !restore.undo.isMade, let gap = restore.undo.gaps.first {
+            throw StellarError(
+                .failedPrecondition,
+                "nothing was changed, because no backup can be made of \(gap). To restore anyway, add --no-backup"
+            )
+        }
         var event = BackupEvent()
         event.plan = await restore.summary()
         report(event)
@@ -174,8 +180,7 @@ extension BackupSession {
     ///
     /// - Parameter planned: the id that the user has confirmed, or empty.
     private func undoBackup(of current: DesiredApp?, named app: String, planned: String) throws -> String {
-        // An interrupted undo is repeated. Any other unfinished restore is given up.
-        let hold = current?.restore.flatMap { $0.backup == current?.undoBackup ? nil : $0 }
+        let hold = current?.restore.flatMap { $0.isUndo ? nil : $0 }
         guard let id = hold == nil ? current?.undoBackup : hold?.undoBackup else {
             throw StellarError(
                 .notFound,

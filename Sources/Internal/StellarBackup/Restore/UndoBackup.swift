@@ -28,6 +28,8 @@ struct UndoBackup: Sendable {
     private var manifest: BackupManifest
 
     var id: String { backup.id }
+    /// Whether it has some state of each volume. A busy one may have to wait for the app to stop.
+    var hasAllVolumes: Bool { Set(manifest.volumes.map(\.status.volume)).isSuperset(of: plan.volumes.values.joined()) }
 
     /// Makes the backup; nil if the restore's plan has none.
     init?(before restore: AppRestore) async throws {
@@ -53,12 +55,15 @@ struct UndoBackup: Sendable {
                 { try await saveWhileRunning(isFinal: restore.current == nil) }
             )
         } catch  where !Task.isCancelled {
-            let cause = StellarError(of: error)
-            throw StellarError(
-                cause.code,
-                "cannot back up the current state first: \(cause.message). To restore without that backup, add --no-backup"
-            )
+            throw Self.failure(StellarError(of: error))
         }
+    }
+
+    static func failure(_ cause: StellarError) -> StellarError {
+        StellarError(
+            cause.code,
+            "cannot back up the current state first: \(cause.message). To restore without that backup, add --no-backup"
+        )
     }
 
     /// Saves the volumes again. Call this once nothing uses them.
@@ -74,18 +79,19 @@ struct UndoBackup: Sendable {
             // A lost image may be the reason for the restore.
             manifest.images = await session.saveImages(of: manifest.state, only: app, backup: id).saved
         }
-        for (replica, node) in plan.dumps.sorted(by: { $0.key < $1.key })
-        where !manifest.dumps.contains(where: { $0.replica == replica }) {
-            var dump = try await session.perform(SaveDump(backup: id, replica: replica), on: node)
-            dump.commands.replaces = []
-            manifest.dumps.append(dump)
-        }
         for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) {
             do {
                 try await save(volumes, on: node)
             } catch  where !isFinal && StellarError(of: error).code == .resourceExhausted {
                 // The volume is too busy to capture, but most of it has been uploaded.
             }
+        }
+        // These come last, because they cannot be repeated once the app has stopped.
+        for (replica, node) in plan.dumps.sorted(by: { $0.key < $1.key })
+        where !manifest.dumps.contains(where: { $0.replica == replica }) {
+            var dump = try await session.perform(SaveDump(backup: id, replica: replica), on: node)
+            dump.commands.replaces = []
+            manifest.dumps.append(dump)
         }
         try await saveManifest()
     }
@@ -130,7 +136,8 @@ extension AppRestore {
             }
         }
         let hold = current?.restore
-        for replica in plan.dumpsWithoutVolumes where hold == nil {
+        // An earlier attempt at the whole app has saved these databases, and may have overwritten them.
+        for replica in plan.dumpsWithoutVolumes where hold?.source != plan.name {
             if let node = current?.placed.assignment[replica],
                 store.status(of: replica, on: node)?.state == .known(.running),
                 current?.app.service(named: replica.service)?.backup.commands != nil

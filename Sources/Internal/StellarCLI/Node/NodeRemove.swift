@@ -291,7 +291,9 @@ struct NodeRemove: Verb {
             }
         } catch  where rotate {
             let again = Remedy(arguments: ["cluster", "rotate"] + (force ? ["--force"] : []))
-            console.warn("this command has not replaced the CA. If \(node) is no longer a member, run: \(again)")
+            console.warn(
+                "this command has not replaced the CA. If \(node) is no longer a member, run on a remaining node: \(again)"
+            )
             throw error
         }
         // A rotation ends this login, so it comes last. An app that cannot move must not prevent it.
@@ -318,8 +320,10 @@ struct NodeRemove: Verb {
 
     private func confirmRotation(after node: String) -> Bool {
         console.note(
-            "\(node) still has the keys of the cluster's CA and the proxy's CA, and the logins that it granted stay valid. To end them: \(Remedy("cluster", "rotate"))"
+            "\(node) still has the keys of the cluster's CA and the proxy's CA, and the logins that it granted stay valid. To end them, run on a remaining node: \(Remedy("cluster", "rotate"))"
         )
+        // A node that is gone may be stolen, and could answer for the others.
+        guard !gone || (try? globals.endpoint().isChosenNode) == true else { return false }
         return console.isInteractive && console.confirm("Rotate now? All logins and tokens will stop working.")
     }
 }

@@ -13,6 +13,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
     package var backup: String?
     /// The id of the backup of the state before the first attempt; nil if none was made.
     package var undoBackup: String?
+    /// Whether this restore is an undo. Another `--undo` then repeats it, and otherwise gives it up.
+    @OmittedIfEmpty package var isUndo = false
     /// While dumps load: the app with its host names and ports, which the stored one then lacks.
     package var settings: App?
     /// The overrides of the services that run only so that a dump can load. They apply again when the restore ends.
@@ -26,13 +28,12 @@ package struct RestoreHold: Sendable, Hashable, Codable {
 
     /// Tells the user why the services do not run.
     package var explanation: String {
-        let options = (copy.map { ["--as", $0] } ?? []) + (backup.map { ["--at", $0] } ?? [])
+        let options = (copy.map { ["--as", $0] } ?? []) + (isUndo ? ["--undo"] : backup.map { ["--at", $0] } ?? [])
         let again = Remedy(arguments: ["backups", "restore", source] + options)
         let app = (copy ?? source).prefix { $0 != "." }
         let exit =
-            undoBackup == nil
-            ? "To give up, and remove the app: \(Remedy("rm", app))"
-            : "To give up: \(Remedy("backups", "restore", app, "--undo"))"
+            undoBackup.map { "To give up: \(Remedy("backups", "restore", app, "--at", $0))" }
+            ?? "To give up, and remove the app: \(Remedy("rm", app))"
         return "the restore of \(copy ?? source) has not finished. If it was interrupted, repeat it: \(again). \(exit)"
     }
 }
