@@ -137,7 +137,7 @@ struct BackupCatalog: Sendable {
             }
             throw StellarError(
                 .failedPrecondition,
-                "two machines with copies of one disk have made backups here, so choose one with --at ID. The latest are: "
+                "two machines with copies of one disk have made backups here, or one before and after a revert, so choose one with --at ID. The latest are: "
                     + list.joined(separator: ", ")
             )
         }

@@ -47,6 +47,17 @@ import Testing
         }
     }
 
+    @Test func anUndoBringsTheServicesBackIfTheMigrationFailsInARestore() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            shop.failJobs(true)
+            #expect(throws: StellarError.self) { try shop.restore() }
+            shop.failJobs(false)
+            try shop.restore { $0.undo = true }
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+        }
+    }
+
     @Test func aRestoreRunsTheMigrationAgainOrTheMatchingVersion() async throws {
         try await Shop.with { shop in
             try shop.deploy(2)
@@ -96,11 +107,16 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         return daemon.store.primaries(of: "shop").contains { desired?.dueServices(for: $0).isEmpty == false }
     }
 
+    func failJobs(_ fails: Bool) {
+        for host in trial.cluster.hosts { host.badVariables = fails ? ["JOB=1"] : [Trial.badVariable] }
+    }
+
     private func app(_ version: Int, _ defect: Defect? = nil, migrates: Bool = true) -> App {
         var app = trial.shape.app(version, defect)
         for (index, service) in app.services.enumerated() {
             // The simulator cannot back up pushed images.
             if service.name != "db" { app.services[index].image = "docker.io/library/shop:\(version)" }
+            if service.job != nil { app.services[index].process.env = ["JOB=1"] }
             if service.job != nil, migrates { app.services[index].process.args.insert(Trial.migrates, at: 2) }
         }
         return app

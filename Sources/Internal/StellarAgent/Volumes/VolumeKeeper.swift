@@ -205,7 +205,7 @@ package actor VolumeKeeper {
         // The peers remember a later use than the disk does, so the disk is from a snapshot.
         for status in local.statuses.keys.sorted().compactMap(local.primary) where status.rewind == nil {
             guard let published = store.get(NestedKey(node, status.volume), from: Tables.volumes),
-                published.claim == status.claim, published.lastUse?.version ?? 0 > status.lastUse?.version ?? 0
+                published.claim == status.claim, published.lastUse?.version ?? 0 > status.lastUse?.version ?? .max
             else { continue }
             try await write(rewound(status), &local)
         }

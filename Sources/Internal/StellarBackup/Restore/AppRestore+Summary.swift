@@ -24,7 +24,17 @@ extension AppRestore {
         } else if VolumeID(source) == nil || !Set(plan.missing).isDisjoint(with: plan.volumes) {
             summary.warnings += plan.missingWarnings
         } else if !plan.missing.isEmpty {
-            summary.changes.append("These volumes keep their current data: \(plan.missing.names)")
+            summary.changes.append("Not restored: \(plan.missing.names)")
+        }
+        if saved != nil, let release = plan.definition {
+            for status in store.primaries(of: plan.name)
+            where plan.missing.contains(status.volume) && !plan.volumes.contains(status.volume)
+                && status.lastUse?.code != release.use(of: status.volume).code
+            {
+                summary.warnings.append(
+                    "volume \(status.volume) was used by another version, which may have migrated it. The restored version may not work with it"
+                )
+            }
         }
         summary.discardsWrites =
             plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
@@ -48,14 +58,14 @@ extension AppRestore {
     private func describeDeploys(in summary: inout BackupRestoreSummary) {
         guard let current, !isCopy else { return }
         let older = plan.parts.values.flatMap(\.volumes).filter { $0.lastUse?.code != current.use(of: $0.id).code }
-        guard let version = older.compactMap(\.lastUse?.version).min() else { return }
-        let deploys = AppHistory(of: plan.name, in: store).revisions.filter { $0.release.id.number > version }
-            .reversed()
-        let list = deploys.map { "\($0.release.id.number) (\($0.command), \(WallClock.rfc3339($0.time)))" }
-        let since = list.isEmpty ? "" : " Deployed since: \(list.joined(separator: ", "))."
-        summary.changes.append(
-            "The data is from version \(version), but version \(current.release.id.number) runs.\(since)"
-        )
+        guard !older.isEmpty else { return }
+        if let version = older.compactMap(\.lastUse?.version).min(), version != current.release.id.number {
+            let deploys = AppHistory(of: plan.name, in: store).revisions.filter { $0.release.id.number > version }
+            summary.changes.append("The data is from version \(version). These versions came later:")
+            summary.changes += deploys.reversed().map {
+                "  \($0.release.id.number)  \(WallClock.rfc3339($0.time))  \($0.command)"
+            }
+        }
         for volume in older.sorted(by: { $0.id < $1.id }) {
             if plan.definition?.release.caughtUp.contains(volume.rewind ?? "") == true {
                 let work = current.describeWork(for: volume.id, lastUse: volume.lastUse)
@@ -83,7 +93,7 @@ extension AppRestore {
                 let data = VolumeReport.describe(holder, now: session.context.clock.unixSeconds)
                 return
                     "\(data) of volume \(report.volume) \(holder.status.updatedAt == nil ? "may be" : "is") newer than "
-                    + "this backup. To use it instead: \(Remedy("volumes", "promote", report.volume, "--node", holder.node))"
+                    + "this backup. To use it, do not restore, but run: \(Remedy("volumes", "promote", report.volume, "--node", holder.node))"
             }
         }
     }

@@ -78,7 +78,7 @@ struct AppSource: Sendable {
         guard let desired,
             let newer = primaries.first(where: { status in
                 kept.contains(status.volume)
-                    && status.lastUse.map { $0.code != desired.use(of: status.volume).code } == true
+                    && status.lastUse?.code != desired.use(of: status.volume).code
             })
         else { return nil }
         return

@@ -104,7 +104,11 @@ extension BackupSession {
             if let planned { planned } else { try await chooseBackup(for: names, at: at, isDeployed: current != nil) }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
-        if let subject = backup.beforeRestore, VolumeID(subject) != nil,
+        // A restore that fails to start the app leaves out some services, so undoing it must bring back the release too.
+        let then = manifest.state.desiredApp(named: names.app)?.release.app.services.map(\.name) ?? []
+        let hasLostServices =
+            current?.release.stop != nil && then.contains { current?.release.app.service(named: $0) == nil }
+        if let subject = backup.beforeRestore, VolumeID(subject) != nil, !hasLostServices,
             request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
         {
             restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
@@ -226,6 +230,9 @@ extension BackupSession {
             let contents = SavedParts(backup: backup, volumes: volumes, hasSettings: desired != nil)
             if let reason = contents.reasonToSkip(for: names, isNamed: backup.id == at, isDeployed: isDeployed) {
                 skipped.append("\(backup.title) \(reason)")
+                if backup.beforeRestore != nil {
+                    skipped[skipped.count - 1] += ". An undo takes back the app's last restore"
+                }
                 continue
             }
             try catalog.checkNoneIsHidden(after: backup, at: at)

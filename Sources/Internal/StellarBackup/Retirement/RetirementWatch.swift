@@ -113,6 +113,7 @@ package final class RetirementWatch: Sendable {
         }
         let nodes = Set(await context.cluster.nodes().availableIDs + [node]).sorted()
         try await context.publish(nodes.map { Tables.reinstatements.put(url, at: $0) })
+        try await context.history?.forgetOthers()
     }
 
     /// Begins a new series of backups, and retires the other machine, which still has the old one.
@@ -182,7 +183,7 @@ package final class RetirementWatch: Sendable {
 
     /// Remembers a record about this node, if the catalog has one, or that two machines have made its backups.
     func notice(_ catalog: BackupCatalog, settings: BackupSettings) async {
-        if store.backupSettings == settings, !settings.predatesRotation,
+        if store.backupSettings == settings, retirement == nil, !settings.predatesRotation,
             context.view(of: catalog).isForked(settings.series),
             catalog.backups.contains(where: { $0.author == context.ownKey })
         {

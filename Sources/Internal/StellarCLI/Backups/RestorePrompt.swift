@@ -75,7 +75,7 @@ extension BackupRestoreSummary {
         if !stopping.isEmpty { lines.append("Stops meanwhile: \(stopping.joined(separator: ", "))") }
         lines += changes
         if offersCode { lines.append("To run the version that matches the data instead, add --with-code.") }
-        if discardsWrites { lines.append("All writes to these volumes since \(time.text) are discarded.") }
+        if discardsWrites { lines.append("All writes to the restored volumes since \(time.text) are discarded.") }
         if backsUpFirst { lines.append("The current state is backed up first, and kept for 30 days.") }
         lines += notBackedUp.map { "Not backed up, so an undo cannot bring it back: \($0)." }
         return lines.map(\.singleLine).joined(separator: "\n")

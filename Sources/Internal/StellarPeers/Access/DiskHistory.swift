@@ -65,7 +65,7 @@ package final class DiskHistory: Sendable {
             access(path, F_OK) == 0
             ? "To restore the apps, settings and secrets from your backups and keep the volumes, run: "
                 + "\(Remedy("cluster", "init", "USER@HOST", "--restore", "URL")). Without backups, delete \(path) and "
-                + "any damaged stellar.db* files, and deploy your apps again"
+                + "any damaged stellar.db* files. That stops the apps until you deploy them again"
             : "Move stellar.db and its -wal and -shm files away, and the node will restore them from the other nodes"
         return StartError("\(problem). Containers were left running. \(advice)", status: .badData)
     }

@@ -37,12 +37,15 @@ extension DesiredApp {
         return dueServices(for: status.volume, lastUse: status.lastUse)
     }
 
-    /// The status of a primary after this release has used it.
+    /// The status of a primary after this release has used it. While a deploy may be migrating the data, it has no last use.
     package func recordingUse(in status: VolumeStatus) -> VolumeStatus {
+        var next = status
+        if rollout != nil, status.rewind == nil, status.lastUse?.code != use(of: status.volume).code {
+            next.lastUse = nil
+        }
         guard hasPreparedData, status.rewind != nil || status.lastUse?.version != release.id.number,
             dueServices(for: status).isEmpty
-        else { return status }
-        var next = status
+        else { return next }
         (next.lastUse, next.rewind) = (use(of: status.volume), nil)
         return next
     }
@@ -78,11 +81,12 @@ extension DesiredApp {
     /// Says what data with this last use lacks, and how to mend that; nil if it lacks nothing.
     package func describeLag(of volume: VolumeID, lastUse: VolumeStatus.LastUse?) -> String? {
         guard let work = describeWork(for: volume, lastUse: lastUse) else { return nil }
-        let old = lastUse.map { ". Or run the version that matches the data: \(Remedy("rollback", name, $0.version))" }
-        let origin = lastUse.map { "is from version \($0.version), and " } ?? ""
-        return
-            "the data of volume \(volume) \(origin)needs \(work) again for version \(release.id.number). To bring it up to date: "
-            + "\(Remedy("deploy"))\(old ?? "")"
+        let deploy = "To run \(work) again: \(Remedy("deploy"))"
+        guard let version = lastUse?.version else {
+            return "the data of volume \(volume) may not fit the app. \(deploy)"
+        }
+        return "the data of volume \(volume) is from version \(version), and may not fit version \(release.id.number). "
+            + "\(deploy). To run the version that matches the data: \(Remedy("rollback", name, version))"
     }
 
     /// Names the due steps and files, such as `the job migrate`; nil if there are none.
@@ -91,7 +95,7 @@ extension DesiredApp {
         let steps = due.filter { !$0.deployRuns.isEmpty }.map {
             $0.job == nil ? "the pre_start steps of \($0.name)" : "the job \($0.name)"
         }
-        let work = steps + (due.contains { $0.seeds(volume) } ? ["the project files"] : [])
+        let work = steps + (due.contains { $0.seeds(volume) } ? ["the upload of the project files"] : [])
         return work.isEmpty ? nil : work.joined(separator: " and ")
     }
 }

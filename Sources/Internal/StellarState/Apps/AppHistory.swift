@@ -332,7 +332,10 @@ extension DesiredApp {
     /// Names the variables that were added, changed or removed, without their values.
     private static func processChanges(of new: Service, since old: Service, namingVariables: Bool) -> String {
         let prefix = "process.env."
-        let fields = new.fieldChanges(since: old).map(\.field).filter { $0.hasPrefix("process.") }
+        var declared = new
+        declared.process.recreations = old.process.recreations
+        let fields = declared.fieldChanges(since: old).map(\.field).filter { $0.hasPrefix("process.") }
+        if fields.isEmpty, new.process.recreations != old.process.recreations { return "forced replacement" }
         let names = fields.filter { $0.hasPrefix(prefix) }.map { $0.dropFirst(prefix.count) }
         var parts = names.prefix(variableLimits.count).map { "variable \($0.prefix(variableLimits.length))" }
         if parts.count < names.count { parts.append("and \(names.count - parts.count) more") }
