@@ -43,6 +43,7 @@ round() {
     timed restore_alone alone restore latest --target "$work/alone/restored"
     timed restore on 0 backups restore bench --yes
     [ "$(checksums)" = "$before" ] || fail "the restored files differ"
+    timed restore_no_backup on 0 backups restore bench --yes --no-backup
     results[memory]+=" $(awk '$1 == "VmHWM:" {print $2 / 1024}' "$daemon/status")"
     rm -rf "$work/alone"
 }
@@ -65,7 +66,8 @@ small=$(median ${results[memory]})
 measure $((megabytes * 1000000))
 
 echo "$megabytes MB in 1,000 files"
-for step in backup restore; do
+results[restore_no_backup_alone]=${results[restore_alone]}
+for step in backup restore restore_no_backup; do
     printf '  %-42s %6s ms   restic %6s ms   ratio %s (target 1.30)\n' $step "$(median ${results[$step]})" \
         "$(median ${results[${step}_alone]})" "$(paired "${results[$step]}" "${results[${step}_alone]}")"
 done
