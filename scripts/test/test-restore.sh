@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # test-restore.sh [BINARIES]: runs the tutorial's app on three servers of servers.sh, and backs it up to S3. It then destroys the
-# servers and the laptop, and restores the site on a new server from a new laptop (`make soak`).
+# servers and the laptop, and restores the site on a new server from a new laptop. That server then loses its store (`make soak`).
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. KEEP=1 leaves the machines running.
 # To run some functions of this script on them, set SERVERS_DIR and STEPS='A B'.
@@ -73,10 +73,28 @@ accepts_an_old_login() {
     refused admin sctl --context alice access grant bob --role view
 }
 
+repairs_an_empty_store() {
+    sctl backups run
+    sign 4 Edsger
+    on 4 'systemctl stop stellar; rm -f /var/lib/stellar/stellar.db-*; : > /var/lib/stellar/stellar.db; systemctl start stellar || true'
+    eventually on 4 'journalctl -u stellar | grep -q "Containers were left running"'
+    with_credentials sctl cluster init root@server4 --restore $location
+    serves_every_row
+}
+
+waits_for_its_data_directory() {
+    on 4 'systemctl stop stellar; mv /var/lib/stellar /var/lib/unmounted; systemctl start stellar || true'
+    eventually on 4 'journalctl -u stellar | grep -q "If its disk is not mounted"'
+    on 4 'systemctl stop stellar; mv /var/lib/stellar /var/lib/empty; mv /var/lib/unmounted /var/lib/stellar; systemctl start stellar'
+    eventually has guestbook sctl ls
+    serves_every_row
+}
+
 journey() {
     steps starts_the_storage runs_the_tutorials_app backs_up_twice keeps_the_context_after_a_refused_restore
     logged_servers=4
-    steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows accepts_an_old_login
+    steps loses_every_machine restores_with_one_command serves_every_row accepts_new_rows
+    steps repairs_an_empty_store waits_for_its_data_directory accepts_an_old_login
 }
 
 start_lab 5
