@@ -25,7 +25,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     # Caddy's arguments do not include the directory, so find it by its open file descriptor.
     find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
-    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces6?|nameserver/[^/]*|proxy/(port|(names|passwords|store)\.sock))$' | each file
+    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|original|closed-interfaces6?|nameserver/[^/]*|proxy/(port|(names|passwords|store)\.sock))$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file
     awk '{print $2}' /proc/mounts | grep -E "^($data|$state)(/|\$)" | each mount
 

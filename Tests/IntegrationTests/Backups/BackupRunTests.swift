@@ -62,7 +62,7 @@ struct BackupRunTests {
             let partial = try await front.run("backups", "run")
             #expect(partial.status == 5 && partial.errors.contains("cannot back up volume far."), "\(partial)")
             let list = try await front.sctl("backups", "list")
-            #expect(list.contains(/complete .* far, near *\n(.*\n){3}.* partial [^,]* near *\n/), "\(list)")
+            #expect(list.contains(/complete .* far, near *\n(.*\n){5}.* partial [^,]* near *\n/), "\(list)")
             #expect(list.contains(/near.data +volume +6 B/) && list.contains("lacks volume far.data."), "\(list)")
             try await expectValue(front.sctl("alerts", "list")) { $0.contains("The last backup failed") }
             try await front.sctl("exec", "near.db", "rm", "/data/row")
