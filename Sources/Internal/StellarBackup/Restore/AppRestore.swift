@@ -219,7 +219,7 @@ struct AppRestore: Sendable {
             throw unfinished(because: StellarError(of: error), advice: advice)
         }
         do {
-            // An undo brings back the app's pointer too, so that the next undo goes further back.
+            // An undo also restores the earlier `undoBackup`, so that the next undo goes further back.
             let earlier = manifest?.state.desiredApp(named: plan.name)?.undoBackup
             if holdsApp { try await start(undoneBy: isUndo || isGivingUp ? earlier : hold.undoBackup) }
         } catch {

@@ -17,7 +17,7 @@ struct UndoBackup: Sendable {
         var volumes: [String: [VolumeID]] = [:]
         /// The node of each replica that can dump a database outside the volumes.
         var dumps: [ContainerID: String] = [:]
-        /// What the restore replaces, but the backup will lack, and why.
+        /// Describes each piece of data that the restore replaces but this backup cannot save, with the reason.
         var gaps: [String] = []
     }
 

@@ -3,10 +3,10 @@ package import StellarCore
 // Keeps the code in step with a volume whose data has gone back in time. A deploy compares only specs, so it would skip the
 // migrations and the project files that the older data lacks.
 extension DesiredApp {
-    /// Whether the app's data has got all that its release does to it.
+    /// Whether the last deploy or restore has finished without a failure, so that all of its migrations have run.
     package var hasPreparedData: Bool { rollout == nil && restore == nil && release.stop == nil }
 
-    /// What a volume records when this release has used it.
+    /// This release's number, and a hash of its services that depend on the volume.
     package func use(of volume: VolumeID) -> VolumeStatus.LastUse {
         var code = App(name: name, services: services(dependingOn: volume)).withoutSecretVersions
         for index in code.services.indices { code.services[index].process.recreations = 0 }
@@ -50,8 +50,8 @@ extension DesiredApp {
         return next
     }
 
-    /// Makes this deploy replace the due services, so that their steps run and their files are refreshed. Those that it leaves
-    /// out, or that are stopped, stay due.
+    /// Forces this deploy to replace the services whose migrations or project files a volume lacks. It skips services that are
+    /// stopped or not part of the deploy, and a later deploy replaces those.
     ///
     /// - Parameter current: the app before the deploy.
     mutating func catchUp(with volumes: [VolumeStatus], after current: DesiredApp?, extent: DeployExtent) {

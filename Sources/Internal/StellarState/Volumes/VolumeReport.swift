@@ -60,7 +60,7 @@ package struct VolumeReport: Sendable {
         condition = !available.contains(node) ? .unreachable : isPresent ? .ready : .missing
     }
 
-    /// What the primary's node last reported about it.
+    /// The primary's status, as its node last published it.
     package var primaryStatus: VolumeStatus? {
         holders.map(\.status).first { $0.role == .primary && $0.claim == primary }
     }
