@@ -32,7 +32,7 @@ package final class BackupCoordinator: Sendable {
 
     /// Each day, one of this many parts of the stored data is read back.
     private static let readBackParts = 30
-    private static let waitingForDeletion = "Waiting for the deletion of old backups to end"
+    static let waitingForDeletion = "Waiting for the deletion of old backups to end"
 
     package let context: BackupContext
     package let retirement: RetirementWatch

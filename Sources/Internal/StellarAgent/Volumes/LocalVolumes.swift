@@ -61,7 +61,7 @@ struct LocalVolumes: Sendable {
 
     /// Returns the volume's status if this node has the primary, which is the only copy that replicas may use; otherwise nil.
     func primary(_ volume: VolumeID) -> VolumeStatus? {
-        statuses[volume].flatMap { $0.role == .primary && $0.claim == catalog.primary(of: volume) ? $0 : nil }
+        statuses[volume].flatMap { $0.isPrimary(under: catalog.primary(of: volume)) ? $0 : nil }
     }
 
     /// The volumes whose local data was, but no longer is, the undisputed primary. Containers that still use these volumes must

@@ -29,7 +29,7 @@ extension AppRestore {
         if saved != nil, let release = plan.definition {
             for status in store.primaries(of: plan.name)
             where plan.missing.contains(status.volume) && !plan.volumes.contains(status.volume)
-                && status.lastUse?.code != release.use(of: status.volume).code
+                && release.differs(from: status.lastUse, of: status.volume)
             {
                 summary.warnings.append(
                     "volume \(status.volume) was used by another version, which may have migrated it. The restored version may not work with it"
@@ -57,7 +57,7 @@ extension AppRestore {
     /// For a restore that keeps the release: names the deploys that the data has missed, and the steps that it needs.
     private func describeDeploys(in summary: inout BackupRestoreSummary) {
         guard let current, !isCopy else { return }
-        let older = plan.parts.values.flatMap(\.volumes).filter { $0.lastUse?.code != current.use(of: $0.id).code }
+        let older = plan.parts.values.flatMap(\.volumes).filter { current.differs(from: $0.lastUse, of: $0.id) }
         guard !older.isEmpty else { return }
         if let version = older.compactMap(\.lastUse?.version).min(), version != current.release.id.number {
             let deploys = AppHistory(of: plan.name, in: store).revisions.filter { $0.release.id.number > version }

@@ -77,8 +77,7 @@ struct AppSource: Sendable {
     func versionProblem(with primaries: [VolumeStatus]) -> String? {
         guard let desired,
             let newer = primaries.first(where: { status in
-                kept.contains(status.volume)
-                    && status.lastUse?.code != desired.use(of: status.volume).code
+                kept.contains(status.volume) && desired.differs(from: status.lastUse, of: status.volume)
             })
         else { return nil }
         return

@@ -152,8 +152,8 @@ extension BackupSession {
     private func followData(in restore: inout AppRestore) throws {
         let then = restore.isCopy ? nil : restore.manifest?.state.desiredApp(named: restore.plan.name)
         restore.plan.rewindVolumes(to: then)
-        guard var current = restore.current, !restore.isCopy, restore.backup?.beforeRestore == nil else { return }
-        current.release.app = current.restore?.settings ?? current.release.app
+        guard let current = restore.current?.withOwnSettings, !restore.isCopy, restore.backup?.beforeRestore == nil
+        else { return }
         let (due, volumes) = (restore.plan.dueServices(of: current), restore.plan.volumes)
         // Only a deploy has the project's files, and only a command may start a stopped service or finish a failed deploy.
         guard !due.isEmpty, current.release.stop == nil, current.rollout == nil || current.restore != nil,
@@ -351,12 +351,10 @@ extension BackupSession {
         return restore
     }
 
-    /// Plans to restart the app as it is deployed, with the host names and ports that an interrupted attempt has taken away.
+    /// Plans to restart the app as it is deployed.
     private func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
-        var settings = current
-        settings.release.app = current.restore?.settings ?? current.release.app
         let finished = current.finishedServices(status: context.apps.context.store.status)
-        try plan.add(dumps, to: settings, replacing: current, finished: finished)
+        try plan.add(dumps, to: current.withOwnSettings, replacing: current, finished: finished)
     }
 }
 
@@ -392,6 +390,13 @@ private struct SavedParts {
 }
 
 extension DesiredApp {
+    /// The app with the host names and ports that an interrupted restore has taken away.
+    fileprivate var withOwnSettings: DesiredApp {
+        var own = self
+        own.release.app = restore?.settings ?? release.app
+        return own
+    }
+
     /// Whether a deploy has failed, and the previous version may no longer work with the data.
     var isStuckOnMigratedData: Bool { release.stop?.mayHaveMigrated == true }
 

@@ -51,7 +51,7 @@ struct UndoBackup: Sendable {
             if backup.beforeRestore != app { backup.beforeRestore = restore.saved == nil ? restore.subject : app }
             backup.missing += plan.gaps
             try await session.waitingForLock(
-                onWait: { restore.session.step("Waiting for the deletion of old backups to end") },
+                onWait: { restore.session.step(BackupCoordinator.waitingForDeletion) },
                 { try await saveWhileRunning(isFinal: restore.current == nil) }
             )
         } catch  where !Task.isCancelled {

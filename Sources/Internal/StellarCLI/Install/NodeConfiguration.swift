@@ -28,10 +28,7 @@ struct NodeConfiguration: Equatable {
         set { set(name, to: newValue.map { JSONNode(.string($0)) }) }
     }
 
-    var mayCreateCluster: Bool {
-        get { self["MayCreateCluster"] != "false" }
-        set { set("MayCreateCluster", to: newValue ? nil : JSONNode(.bool(false))) }
-    }
+    mutating func setMayCreateCluster(_ may: Bool) { set("MayCreateCluster", to: may ? nil : JSONNode(.bool(false))) }
 
     var apiPort: Int { self["GRPCAddress"]?.split(separator: ":").last.flatMap { Int($0) } ?? 9000 }
     var wireguardPort: Int { self["WireGuardPort"].flatMap { Int($0) } ?? ClusterListener.defaultWireGuardPort }

@@ -108,7 +108,7 @@ struct NodeInstaller {
     /// Chooses the settings of a new cluster.
     mutating func configureFirstNode() {
         guard isNew else { return }
-        configuration.mayCreateCluster = true
+        configuration.setMayCreateCluster(true)
         // Nodes join with tokens, so no join window is needed. They may be in other data centers.
         configuration["Admission"] = configuration["Admission"] ?? "approve"
         configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
@@ -227,7 +227,7 @@ struct NodeInstaller {
         if isChanged { console.note("Starting Stellar on \(name)".singleLine) }
         try save()
         try host.run("start", [isChanged ? "restart" : "start"])
-        configuration.mayCreateCluster = false
+        configuration.setMayCreateCluster(false)
         try save()
     }
 

@@ -85,7 +85,8 @@ package struct VolumesView: Sendable {
     private func warnings(of report: VolumeReport) -> [String] {
         let desired = cache.current.apps[report.volume.app]
         var warnings = report.warnings(standby: desired?.standby(of: report.volume), now: now)
-        if let desired, desired.restore == nil, let status = report.primaryStatus,
+        if let desired, desired.restore == nil,
+            let status = report.holders.map(\.status).first(where: { $0.isPrimary(under: report.primary) }),
             !desired.dueServices(for: status).isEmpty,
             let lag = desired.describeLag(of: report.volume, lastUse: status.lastUse)
         {

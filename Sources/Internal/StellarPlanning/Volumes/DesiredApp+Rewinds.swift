@@ -13,6 +13,11 @@ extension DesiredApp {
         return VolumeStatus.LastUse(version: release.id.number, code: Release.hash(of: code, images))
     }
 
+    /// Whether other code than this release's has last used a volume, or its last use is unknown.
+    package func differs(from lastUse: VolumeStatus.LastUse?, of volume: VolumeID) -> Bool {
+        lastUse.map { $0.code != use(of: volume).code } ?? true
+    }
+
     /// The services that mount a volume, and those that use it through them. A step without dependencies may use any service.
     private func services(dependingOn volume: VolumeID) -> [Service] {
         let app = release.app
@@ -27,7 +32,7 @@ extension DesiredApp {
     /// The services that must be deployed again for data with this last use: those with steps, and those that put project
     /// files in the volume.
     package func dueServices(for volume: VolumeID, lastUse: VolumeStatus.LastUse?) -> [Service] {
-        guard lastUse?.code != use(of: volume).code else { return [] }
+        guard differs(from: lastUse, of: volume) else { return [] }
         return services(dependingOn: volume).filter { !$0.deployRuns.isEmpty || $0.seeds(volume) }
     }
 
@@ -40,7 +45,7 @@ extension DesiredApp {
     /// The status of a primary after this release has used it. While a deploy may be migrating the data, it has no last use.
     package func recordingUse(in status: VolumeStatus) -> VolumeStatus {
         var next = status
-        if rollout != nil, status.rewind == nil, status.lastUse?.code != use(of: status.volume).code {
+        if rollout != nil, status.rewind == nil, differs(from: status.lastUse, of: status.volume) {
             next.lastUse = nil
         }
         guard hasPreparedData, status.rewind != nil || status.lastUse?.version != release.id.number,

@@ -91,6 +91,11 @@ package struct VolumeStatus: StoredValue {
     }
 }
 
+extension VolumeStatus {
+    /// Whether this data is the primary under the volume's current claim.
+    package func isPrimary(under claim: VolumeClaim?) -> Bool { role == .primary && self.claim == claim }
+}
+
 /// Volume data in a node's trash, after it was replaced, moved away or deleted. It can be restored until ``retention``
 /// expires.
 package struct TrashedVolume: StoredValue {

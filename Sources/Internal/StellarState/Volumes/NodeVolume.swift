@@ -51,9 +51,7 @@ extension StoreBackend {
     /// The statuses of an app's primaries, without those that a node which is down still reports.
     package func primaries(of app: String) -> [VolumeStatus] {
         let catalog = volumeCatalog(of: app)
-        return volumes(of: app).map(\.status).filter {
-            $0.role == .primary && catalog.primary(of: $0.volume) == $0.claim
-        }
+        return volumes(of: app).map(\.status).filter { $0.isPrimary(under: catalog.primary(of: $0.volume)) }
     }
 
     /// The app's volumes that a restore has emptied, and has not filled again.

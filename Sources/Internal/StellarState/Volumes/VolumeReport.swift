@@ -60,11 +60,6 @@ package struct VolumeReport: Sendable {
         condition = !available.contains(node) ? .unreachable : isPresent ? .ready : .missing
     }
 
-    /// The primary's status, as its node last published it.
-    package var primaryStatus: VolumeStatus? {
-        holders.map(\.status).first { $0.role == .primary && $0.claim == primary }
-    }
-
     /// The volume's data on all nodes, except for the primary itself.
     package var others: [NodeVolume] { holders.filter { $0.node != primary?.node || $0.status.role != .primary } }
 
