@@ -39,13 +39,15 @@ extension AppRestore {
         summary.discardsWrites =
             plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
             || !isCopy && !plan.dumpsWithoutVolumes.isEmpty
-        summary.backsUpFirst = undo.isMade
-        let excluded = BackupPlan.exclusions(in: undo.volumes.values.joined(), of: current?.app).sorted {
-            $0.key < $1.key
+        switch undo {
+        case .skip(let gaps): summary.notBackedUp = gaps
+        case .save(let undo):
+            let excluded = undo.excluded.sorted { $0.key < $1.key }
+            summary.backsUpFirst = true
+            summary.notBackedUp =
+                undo.gaps + excluded.map { "\($1.joined(separator: ", ")) in volume \($0) (backup_exclude)" }
+                + undo.dumps.keys.sorted().map { "what is written between the dump of \($0) and the stop of the app" }
         }
-        summary.notBackedUp =
-            undo.gaps + excluded.map { "\($1.joined(separator: ", ")) in volume \($0) (backup_exclude)" }
-            + undo.dumps.keys.sorted().map { "what is written between the dump of \($0) and the stop of the app" }
         if !erasing.isEmpty {
             let erased = erasing.flatMap { plan.parts[$0]?.volumes ?? [] }.map(\.id).sorted()
             summary.changes.append("The data and trash of \(erased.names) are deleted to make room.")

@@ -23,6 +23,14 @@ struct AppRestore: Sendable {
         case partOfCluster
     }
 
+    enum Purpose: Sendable {
+        case restore
+        /// Takes back the last restore, so that the next undo takes back the one before.
+        case undo
+        /// Returns to the state before an unfinished restore.
+        case giveUp
+    }
+
     let kind: Kind
     let session: BackupSession
     var plan: RestorePlan
@@ -37,10 +45,9 @@ struct AppRestore: Sendable {
     var saved: SavedApp?
     /// The nodes that lack the room for both versions, and delete the current one first.
     var erasing: Set<String> = []
-    /// Whether this takes back the last restore, so that the next undo takes back the one before.
-    var isUndo = false
+    var purpose = Purpose.restore
     /// The plan for backing up what this replaces.
-    var undo = UndoBackup.Plan()
+    var undo = UndoBackup.Plan.skip(gaps: [])
 
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
@@ -49,8 +56,6 @@ struct AppRestore: Sendable {
     var isCopy: Bool { if case .appCopy = kind { true } else { isVolumeCopy } }
     /// Whether this returns to a time when the app was not deployed.
     var removesApp: Bool { current != nil && saved != nil && saved?.desired == nil }
-    /// Whether this returns to the state before an unfinished restore.
-    var isGivingUp: Bool { backup != nil && backup?.id == current?.restore?.undoBackup }
 
     // MARK: Checks
 
@@ -93,7 +98,7 @@ struct AppRestore: Sendable {
                 "\(plan.name) was changed by another command, so nothing was restored; try again"
             )
         }
-        if let hold = latest?.restore, saved == nil, hold.source != source, !isGivingUp {
+        if let hold = latest?.restore, saved == nil, hold.source != source, purpose != .giveUp {
             throw StellarError(.failedPrecondition, hold.explanation)
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate(available: await apps.context.nodes().availableIDs) }
@@ -193,11 +198,11 @@ struct AppRestore: Sendable {
         hold.copy = isCopy ? plan.name : nil
         hold.backup = backup?.id
         hold.undoBackup = previous?.id ?? current?.restore?.undoBackup
-        hold.isUndo = isUndo && !isGivingUp
+        hold.isUndo = purpose == .undo
         hold.postponed = plan.loaders
         if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
-        let wayBack = isGivingUp ? nil : hold.undoBackup
+        let wayBack = purpose == .giveUp ? nil : hold.undoBackup
         let advice =
             wayBack.map {
                 ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--at", $0))"
@@ -221,7 +226,7 @@ struct AppRestore: Sendable {
         do {
             // An undo also restores the earlier `undoBackup`, so that the next undo goes further back.
             let earlier = manifest?.state.desiredApp(named: plan.name)?.undoBackup
-            if holdsApp { try await start(undoneBy: isUndo || isGivingUp ? earlier : hold.undoBackup) }
+            if holdsApp { try await start(undoneBy: purpose == .restore ? hold.undoBackup : earlier) }
         } catch {
             let cause = StellarError(of: error)
             throw isHeld ? unfinished(because: cause, advice: advice) : notWorking(because: cause, advice: advice)
@@ -340,7 +345,7 @@ struct AppRestore: Sendable {
     private func perform(_ action: RestoreData.Action, on nodes: Set<String>? = nil) async throws -> [VolumeClaim] {
         var claims: [VolumeClaim] = []
         for (node, var part) in plan.parts.sorted(by: { $0.key < $1.key }) where nodes?.contains(node) ?? true {
-            (part.action, part.isGivingUp) = (action, isGivingUp)
+            (part.action, part.isGivingUp) = (action, purpose == .giveUp)
             claims += try await session.perform(part, on: node)
         }
         return claims

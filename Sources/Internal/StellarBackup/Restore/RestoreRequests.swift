@@ -27,7 +27,7 @@ extension BackupSession {
         }
         try await restore.check(mayDiscard: request.discardCurrent)
         restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
-        if !isDryRun, !request.noBackup, !restore.undo.isMade, let gap = restore.undo.gaps.first {
+        if !isDryRun, !request.noBackup, case .skip(let gaps) = restore.undo, let gap = gaps.first {
             throw StellarError(
                 .failedPrecondition,
                 "nothing was changed, because no backup can be made of \(gap). To restore anyway, add --no-backup"
@@ -142,7 +142,7 @@ extension BackupSession {
             )
         }
         restore.backup = backup
-        restore.isUndo = request.undo
+        restore.purpose = backup.id == restore.current?.restore?.undoBackup ? .giveUp : request.undo ? .undo : .restore
         if restore.saved == nil { try followData(in: &restore) }
         restore.plan.warnings += chosen.skipped
         return restore

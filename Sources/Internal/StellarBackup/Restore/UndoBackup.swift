@@ -10,11 +10,17 @@ import StellarStore
 /// other backups replace with a dump, because the database may be too damaged for a dump. All attempts at one restore share
 /// one backup, so it always has the state before the first attempt.
 struct UndoBackup: Sendable {
-    struct Plan: Sendable {
-        /// Whether to make a backup.
-        var isMade = false
+    enum Plan: Sendable {
+        /// No backup is made. See ``Contents/gaps``.
+        case skip(gaps: [String])
+        case save(Contents)
+    }
+
+    struct Contents: Sendable {
         /// The volumes to save, by node.
         var volumes: [String: [VolumeID]] = [:]
+        /// The paths that are left out, by volume.
+        var excluded: [VolumeID: [String]] = [:]
         /// The node of each replica that can dump a database outside the volumes.
         var dumps: [ContainerID: String] = [:]
         /// Describes each piece of data that the restore replaces but this backup cannot save, with the reason.
@@ -22,8 +28,7 @@ struct UndoBackup: Sendable {
     }
 
     private let session: BackupSession
-    private let plan: Plan
-    private let excluded: [VolumeID: [String]]
+    private let plan: Contents
     private var backup: BackupCatalog.Backup
     private var manifest: BackupManifest
 
@@ -33,10 +38,9 @@ struct UndoBackup: Sendable {
 
     /// Makes the backup; nil if the restore's plan has none.
     init?(before restore: AppRestore) async throws {
-        guard restore.undo.isMade else { return nil }
+        guard case .save(let contents) = restore.undo else { return nil }
         let (context, app) = (restore.session.context, restore.plan.name)
-        (session, plan) = (restore.session, restore.undo)
-        excluded = BackupPlan.exclusions(in: plan.volumes.values.joined(), of: restore.current?.app)
+        (session, plan) = (restore.session, contents)
         session.step("Backing up the current state of \(app)")
         do {
             let (settings, catalog) = (try context.settings(), try await session.catalog())
@@ -97,8 +101,8 @@ struct UndoBackup: Sendable {
     }
 
     private mutating func save(_ volumes: [VolumeID], on node: String) async throws {
-        for saved in try await session.perform(SaveVolumes(backup: id, volumes: volumes, excluded: excluded), on: node)
-        {
+        let task = SaveVolumes(backup: id, volumes: volumes, excluded: plan.excluded)
+        for saved in try await session.perform(task, on: node) {
             let earlier = manifest.volumes.first { $0.status.volume == saved.status.volume }
             // An earlier attempt may have replaced the volume already.
             guard earlier.map({ $0.status.claim == saved.status.claim }) ?? !saved.status.awaitsDump else { continue }
@@ -123,8 +127,8 @@ extension AppRestore {
     ///
     /// - Parameter obstacle: why no backup can be made; nil if one can.
     func planUndoBackup(obstacle: String?) async -> UndoBackup.Plan {
-        var undo = UndoBackup.Plan()
-        guard case .inPlace = kind, !isGivingUp else { return undo }
+        guard case .inPlace = kind, purpose != .giveUp else { return .skip(gaps: []) }
+        var undo = UndoBackup.Contents()
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
         for report in reports where plan.volumes.contains(report.volume) && report.claims.contains(where: \.hasData) {
             let node = report.primary?.node ?? ""
@@ -148,12 +152,10 @@ extension AppRestore {
             }
         }
         let hasSettings = saved != nil && (current != nil || !apps.secrets.secrets(of: plan.name).versions.isEmpty)
-        guard hasSettings || !undo.volumes.isEmpty || !undo.dumps.isEmpty else { return undo }
+        guard hasSettings || !undo.volumes.isEmpty || !undo.dumps.isEmpty else { return .skip(gaps: undo.gaps) }
+        undo.excluded = BackupPlan.exclusions(in: undo.volumes.values.joined(), of: current?.app)
         let unfinished = hold != nil && hold?.undoBackup == nil ? "an unfinished restore began without a backup" : nil
-        guard let reason = obstacle ?? unfinished else {
-            undo.isMade = true
-            return undo
-        }
-        return UndoBackup.Plan(gaps: ["the current state of \(saved == nil ? subject : plan.name), because \(reason)"])
+        guard let reason = obstacle ?? unfinished else { return .save(undo) }
+        return .skip(gaps: ["the current state of \(saved == nil ? subject : plan.name), because \(reason)"])
     }
 }
