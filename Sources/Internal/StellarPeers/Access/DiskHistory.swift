@@ -19,8 +19,6 @@ package final class DiskHistory: Sendable {
     private static let period = Duration.seconds(300)
     /// How long a node that has booted waits for another machine at its former addresses.
     private static let answerLimit = Duration.seconds(2)
-    /// Stands for the runs of another machine that were found at the backup location.
-    private static let backupsRun = "backups"
 
     private let identity: NodeIdentity
     private let store: ReplicatedStore
@@ -170,17 +168,18 @@ package final class DiskHistory: Sendable {
                 passed.map { Tables.diskMarks.delete($0.key) } + [Tables.diskMarks.put(value, at: key)]
             )
         }
+        if !hasForkInBackups { try await store.update(node, in: Tables.forkedBackups, to: nil) }
         // If this write is lost, the file only claims too little.
         if isAlone { try Disk.replace(lastWrite, with: "\(mark)") } else { unlink(lastWrite) }
     }
 
     /// Raises the alert for a fork that the backups show.
     package func noteForkInBackups() async throws {
-        let value = PublishedMark(key: identity.fingerprint, count: 0)
-        try await store.update(NestedKey(node, Self.backupsRun), in: Tables.diskMarks, to: value)
+        try await store.update(node, in: Tables.forkedBackups, to: identity.fingerprint)
     }
 
-    package var hasForkInBackups: Bool { store.contains(NestedKey(node, Self.backupsRun), in: Tables.diskMarks) }
+    /// A finding about an earlier key of this node does not count.
+    package var hasForkInBackups: Bool { store.get(node, from: Tables.forkedBackups) == identity.fingerprint }
 
     /// Forgets the marks of other histories, which ends the alert until another machine makes new ones.
     package func forgetOthers() async throws {
@@ -188,5 +187,6 @@ package final class DiskHistory: Sendable {
             !contains(DiskMark(run: $0.key.child, count: $0.value.count))
         }
         if !others.isEmpty { try await store.write(others.map { Tables.diskMarks.delete($0.key) }) }
+        try await store.update(node, in: Tables.forkedBackups, to: nil)
     }
 }

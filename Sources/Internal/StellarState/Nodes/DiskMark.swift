@@ -73,7 +73,9 @@ extension StoreBackend {
     ///
     /// A node deletes the marks that it has passed, so a second one belongs to another history.
     package func forkProblem(of node: String) -> String? {
-        guard entries(in: Tables.diskMarks, under: node).count > 1 else { return nil }
+        guard entries(in: Tables.diskMarks, under: node).count > 1 || contains(node, in: Tables.forkedBackups) else {
+            return nil
+        }
         return "another machine has run with a copy of the disk of \(node), or that disk was reverted to a snapshot. "
             + "Shut down any copy, and check the data: \(Remedy("volumes", "list", "--all-apps")) and "
             + "\(Remedy("backups", "list")) may show newer data. Then run on the real \(node): "

@@ -24,7 +24,7 @@ package enum Tables {
         volumeBackups.layout,
         subnets.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout, certificateErrors.layout, proxyCrashes.layout, hostProblems.layout,
-        diskMarks.layout,
+        diskMarks.layout, forkedBackups.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         replacedAuthorities.layout, removedNodes.layout, gossipKeyTime.layout, retiredGossipKeys.layout,
         revisionKey.layout,
@@ -244,6 +244,8 @@ package enum Tables {
     package static let hostProblems: Table<String, [String]> = nodeTable("host-problems/")
     /// By node and ``DiskMark/run``.
     package static let diskMarks: Table<NestedKey<String>, PublishedMark> = nodeTable("disk-marks/")
+    /// The nodes that have found another machine's backups under their own key, each with that key's fingerprint.
+    package static let forkedBackups: Table<String, String> = nodeTable("forked-backups/")
     /// When each node's proxy last crashed, in seconds since 1970.
     package static let proxyCrashes: Table<String, Int> = nodeTable("proxy-crashes/")
     /// Why the last delivery failed, by receiver.
