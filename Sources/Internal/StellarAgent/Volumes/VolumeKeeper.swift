@@ -34,6 +34,8 @@ package actor VolumeKeeper {
     var confirmed: Set<String> = []
     /// When the daemon started, and with it the wait for that sync.
     let startTime: ContinuousClock.Instant
+    /// By app: the release whose unfinished rollout has been recorded in the volumes.
+    private var recordedRollouts: [String: Release.ID] = [:]
     /// By the id of the trash item.
     private var trashTimer = ExpiryTimer<String>(lifetime: TrashedVolume.retention)
 
@@ -202,7 +204,8 @@ package actor VolumeKeeper {
             status.needsAdmin = mark
             try await write(status, &local)
         }
-        // The peers remember a later use than the disk does, so the disk is from a snapshot.
+        // The peers remember a later use than the disk does, so the disk is from a snapshot. `DiskHistory` cannot tell
+        // which volumes lack a migration, and this must come before `publish` overwrites the evidence.
         for status in local.statuses.keys.sorted().compactMap(local.primary) where status.rewind == nil {
             guard let published = store.get(NestedKey(node, status.volume), from: Tables.volumes),
                 published.claim == status.claim, published.lastUse?.version ?? 0 > status.lastUse?.version ?? .max
@@ -214,10 +217,14 @@ package actor VolumeKeeper {
     /// Records in each primary that the app's release has used it.
     private func recordUse(by app: String, _ local: inout LocalVolumes) async throws {
         guard store.hasSynced, let desired = cache.current.apps[app] else { return }
+        // Each step of a rollout wakes the keeper, and hashing the services once is enough.
+        let rollout = desired.rollout == nil ? nil : desired.release.id
+        guard rollout == nil || rollout != recordedRollouts[app] else { return }
         for status in local.statuses.keys.sorted().compactMap(local.primary) {
             let next = desired.recordingUse(in: status)
             if next != status { try await write(next, &local) }
         }
+        recordedRollouts[app] = rollout
     }
 
     func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {

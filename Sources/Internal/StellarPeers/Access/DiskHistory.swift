@@ -169,8 +169,12 @@ package final class DiskHistory: Sendable {
             )
         }
         if !hasForkInBackups { try await store.update(node, in: Tables.forkedBackups, to: nil) }
-        // If this write is lost, the file only claims too little.
-        if isAlone { try Disk.replace(lastWrite, with: "\(mark)") } else { unlink(lastWrite) }
+        if !isAlone {
+            unlink(lastWrite)
+        } else if ProcFile.read(lastWrite) != "\(mark)" {
+            // If this write is lost, the file only claims too little.
+            try Disk.replace(lastWrite, with: "\(mark)")
+        }
     }
 
     /// Raises the alert for a fork that the backups show.
