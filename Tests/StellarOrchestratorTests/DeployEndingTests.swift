@@ -520,8 +520,17 @@ struct DeployEndingTests {
         try #require(restoring.rollout?.phase == .restoring)
         let stopped = try restoring.failure(of: "migrate").next(Shop.input).ended()
         #expect(stopped.lastFailure?.ending == .stopped && stopped.restore == nil)
-        #expect(stopped.versions == "cache 1, db 1")
+        #expect(stopped.versions == "cache 1, db 1" && stopped.release.app == restoring.release.app)
+        let text = stopped.describeStop(try #require(stopped.lastFailure))
+        #expect(text.contains("Not started: migrate, web"), "\(text)")
         try stopped.checkStored()
+
+        // Only a deploy whose step succeeds starts the other services.
+        let again = try Shop.run(.deploy(Self.migrating.app(1)), on: stopped)
+        #expect(again.rollout?.stages["migrate"]?.steps == [0])
+        try expectEqual(again.failure(of: "migrate").next(Shop.input).ended().versions, "cache 1, db 1")
+        let updated = try Shop.run(.update(Self.migrating.app(1)), on: stopped)
+        #expect(updated.rollout == nil && updated.versions == "cache 1, db 1")
     }
 }
 

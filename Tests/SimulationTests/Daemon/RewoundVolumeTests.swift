@@ -47,13 +47,27 @@ import Testing
         }
     }
 
-    @Test func anUndoBringsTheServicesBackIfTheMigrationFailsInARestore() async throws {
+    enum Repair: CaseIterable { case undo, restore, deploy }
+
+    @Test(arguments: Repair.allCases) func aMigrationThatFailsInARestoreLosesNoService(repair: Repair) async throws {
         try await Shop.with { shop in
             try shop.deploy(2)
             shop.failJobs(true)
             #expect(throws: StellarError.self) { try shop.restore() }
-            shop.failJobs(false)
-            try shop.restore { $0.undo = true }
+            #expect(shop.isBehind && shop.answers.isDisjoint(with: ["v1", "v2"]))
+            switch repair {
+            // The newer data needs no migration, so this works although the job is still broken.
+            case .undo: try shop.restore { $0.undo = true }
+            case .restore:
+                #expect(throws: StellarError.self) { try shop.restore() }
+                shop.failJobs(false)
+                try shop.restore()
+            case .deploy:
+                #expect(throws: StellarError.self) { try shop.deploy(2) }
+                #expect(shop.answers.isDisjoint(with: ["v1", "v2"]))
+                shop.failJobs(false)
+                try shop.deploy(2)
+            }
             #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
         }
     }

@@ -49,6 +49,7 @@ struct JobPlanner {
     func obstacle(to job: ContainerID) -> String? {
         if desired.assignment[job] != node { return "it is no longer assigned to node \(node)" }
         if desired.isRestoring(job.service) { return desired.restore?.explanation }
+        if desired.isSuspended(job.service) { return "a step has failed during the last restore" }
         if desired.rollout?.stages[job.service] != nil { return "its deploy has not finished" }
         return activeRun(of: job.service).map { "run \($0.number) is still in progress on \($0.node)" }
     }
@@ -115,7 +116,7 @@ extension DesiredApp {
     ///
     /// - Parameter request: the id of the rollout's request, or nil for a scheduled or manual run.
     func runSpec(of service: String, request: String?) -> Service? {
-        guard let spec = pinned.service(named: service), spec.replicas > 0, !isRestoring(service) else { return nil }
+        guard let spec = pinned.service(named: service), spec.replicas > 0, !isSuspended(service) else { return nil }
         guard let request else { return spec.job == nil ? nil : spec }
         guard let stage = rollout?.stages[service], stage.run?.id == request, let step = stage.steps.first,
             spec.deployRuns.indices.contains(step)

@@ -164,6 +164,15 @@ struct RestorePlan: Sendable {
         definition?.release.caughtUp.insert("\(attempt)")
     }
 
+    /// Runs the steps that an earlier restore has left undone, if the data still lacks them.
+    ///
+    /// - Parameter primaries: the app's volumes before this restore.
+    mutating func retrySteps(of current: DesiredApp, primaries: [VolumeStatus]) {
+        let kept = primaries.filter { !volumes.contains($0.volume) }
+        let due = dueServices(of: current) + kept.flatMap { current.dueServices(for: $0.volume, lastUse: $0.lastUse) }
+        reruns.formUnion(current.release.heldServices.intersection(due.map(\.name)))
+    }
+
     /// Leaves out the dumps, and stops the app so that it does not serve without their data.
     mutating func keepOnlyFiles() {
         definition = finalDefinition
@@ -239,7 +248,7 @@ struct RestorePlan: Sendable {
             let startsEmpty = written.contains { id in
                 !covered.contains(id) && !desired.app.services(using: id).contains { dumped.contains($0.name) }
             }
-            if startsEmpty || old.servicesAwaitingSteps.contains(service.name) {
+            if startsEmpty || old.servicesAwaitingSteps.union(old.release.heldServices).contains(service.name) {
                 reruns.insert(service.name)
             } else if saved.finished.contains(service.name) {
                 skipFinished(service.name, in: &desired)
@@ -261,11 +270,13 @@ struct RestorePlan: Sendable {
         }
     }
 
-    /// The settings of an app, without its rollout and its volume claims.
+    /// The settings of an app, without its rollout, its volume claims and the failure of an earlier restore.
     private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
         var desired = DesiredApp(app: App(name: name), assignment: Assignment(), createdAt: old.createdAt)
         let release = old.earlierReleaseToRestore ?? old.release
         desired.release = release
+        desired.release.stop?.held = []
+        if !release.heldServices.isEmpty, release.stop?.unchanged == [] { desired.release.stop = nil }
         desired.release.app = release.app.renamed(to: name)
         desired.release.upgradedReplicas = Dictionary(
             uniqueKeysWithValues: release.upgradedReplicas.map { id, service in

@@ -104,11 +104,7 @@ extension BackupSession {
             if let planned { planned } else { try await chooseBackup(for: names, at: at, isDeployed: current != nil) }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
-        // A restore that fails to start the app leaves out some services, so undoing it must bring back the release too.
-        let then = manifest.state.desiredApp(named: names.app)?.release.app.services.map(\.name) ?? []
-        let hasLostServices =
-            current?.release.stop != nil && then.contains { current?.release.app.service(named: $0) == nil }
-        if let subject = backup.beforeRestore, VolumeID(subject) != nil, !hasLostServices,
+        if let subject = backup.beforeRestore, VolumeID(subject) != nil,
             request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
         {
             restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
@@ -152,11 +148,16 @@ extension BackupSession {
     private func followData(in restore: inout AppRestore) throws {
         let then = restore.isCopy ? nil : restore.manifest?.state.desiredApp(named: restore.plan.name)
         restore.plan.rewindVolumes(to: then)
-        guard let current = restore.current?.withOwnSettings, !restore.isCopy, restore.backup?.beforeRestore == nil
-        else { return }
+        guard let current = restore.current?.withOwnSettings, !restore.isCopy else { return }
+        if !current.release.heldServices.isEmpty {
+            if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
+            restore.plan.retrySteps(of: current, primaries: context.apps.context.store.primaries(of: current.name))
+        }
         let (due, volumes) = (restore.plan.dueServices(of: current), restore.plan.volumes)
         // Only a deploy has the project's files, and only a command may start a stopped service or finish a failed deploy.
-        guard !due.isEmpty, current.release.stop == nil, current.rollout == nil || current.restore != nil,
+        guard !due.isEmpty, restore.backup?.beforeRestore == nil,
+            (restore.plan.definition ?? current).release.stop == nil,
+            current.rollout == nil || current.restore != nil,
             !due.contains(where: { current.isTurnedOff($0.name) || volumes.contains(where: $0.seeds) })
         else { return }
         if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }

@@ -351,6 +351,7 @@ struct AppExplainer {
         if let hold = desired.restore, desired.isHeld(id) {
             return ["\(id) on \(name) is waiting: \(hold.explanation)."]
         }
+        if desired.isSuspended(id.service) { return ["\(id) on \(name) is waiting for a deploy or another restore."] }
         if desired.isHeld(id) { return ["\(id) on \(name) is waiting for its dependencies or pre_start steps."] }
         if desired.app.service(named: id.service)?.job != nil, let status {
             let state = status.state == .known(.running) ? "\(status.reason) is in progress" : status.reason

@@ -135,7 +135,7 @@ package struct DesiredApp: StoredValue {
     /// The node and the current spec of each replica, except those that a rollout or restore has not let start yet.
     package var placed: PlacedApp {
         var placed = PlacedApp(pinned, on: assignment)
-        if rollout?.stages.isEmpty == false || restore != nil {
+        if rollout?.stages.isEmpty == false || restore != nil || !release.heldServices.isEmpty {
             for (id, _) in assignment.entries where isHeld(id) { placed.assignment[id] = nil }
         }
         placed.former = otherSpecs
@@ -148,7 +148,12 @@ package struct DesiredApp: StoredValue {
 
     /// Whether a replica has a node, but must wait for its dependencies, its `pre_start` steps or a restore.
     package func isHeld(_ id: ContainerID) -> Bool {
-        rollout?.stages[id.service]?.isNew == true || isRestoring(id.service)
+        rollout?.stages[id.service]?.isNew == true || isSuspended(id.service)
+    }
+
+    /// Whether a restore keeps a service from running, because it has not finished or a step has failed.
+    package func isSuspended(_ service: String) -> Bool {
+        isRestoring(service) || release.heldServices.contains(service)
     }
 
     /// Whether a service waits for a restore of its data.

@@ -26,6 +26,9 @@ package struct Release: Sendable, Hashable, Codable {
         package var failure: DeployFailure
         /// The services that did not get the version of the failed command, including new ones that never started.
         package var unchanged: Set<String>
+        /// The services that must not run, because a step that they need has failed during a restore. The next deploy,
+        /// rollback or restore starts them.
+        @OmittedIfEmpty package var held: Set<String> = []
         /// The services that are the same in both versions.
         @OmittedIfEmpty var common: Set<String> = []
         /// Whether the data may no longer fit the release before it.
@@ -75,6 +78,9 @@ package struct Release: Sendable, Hashable, Codable {
 
     /// This release, or its parent if a failure made it; nil if no release of the app has worked.
     package var lastWorking: ID? { stop == nil ? id : parent }
+
+    /// See ``Stop/held``.
+    package var heldServices: Set<String> { stop?.held ?? [] }
 
     /// The result of ``hash(of:_:)``.
     package var hash: String { Self.hash(of: app, images) }

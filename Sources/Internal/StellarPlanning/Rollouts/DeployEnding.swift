@@ -214,8 +214,7 @@ package struct DeployEnding {
         case .rollingBack:
             let ready = evidence.ready.filter { $0.service == service.name }
             return service.name == failed.service && !ready.isEmpty && ready.isSubset(of: old)
-        // The data is in place, so whatever needs no step may keep trying.
-        case .restoring: return desired.awaitsSteps(service.name)
+        case .restoring: return false
         case .starting, .updating, nil: break
         }
         guard service.name == failed.service else { return !hasBegun(service.name) && !migrated.contains(service.name) }
@@ -245,6 +244,11 @@ package struct DeployEnding {
         var stop = desired.release.stop ?? Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: false)
         stop.failure = failure
         stop.unchanged.formUnion(behind)
+        stop.held.formUnion(behind.intersection(desired.rollout?.base?.heldServices ?? []))
+        // The data is in place, so whatever needs no step may keep trying.
+        if desired.rollout?.phase == .restoring {
+            stop.held.formUnion(desired.app.services.map(\.name).filter(desired.awaitsSteps))
+        }
         if let old = desired.rollbackTarget?.pinned {
             stop.common = Set(desired.release.pinned.services.filter(old.services.contains).map(\.name)).subtracting(
                 behind
@@ -358,8 +362,10 @@ extension DesiredApp {
 
     /// Says why a deploy has stopped, which version each service has, and how to go on.
     package func describeStop(_ failure: DeployFailure) -> String {
-        let present = release.app.services.map(\.name).filter { release.stop?.common.contains($0) != true }
-        let unchanged = release.stop?.unchanged ?? []
+        let present = release.app.services.map(\.name).filter {
+            release.stop?.common.contains($0) != true && !release.heldServices.contains($0)
+        }
+        let unchanged = release.heldServices.union(release.stop?.unchanged ?? [])
         // A rollback that stopped was moving to the previous version.
         let (target, other) =
             release.id == release.parent ? ("Previous version", "New version") : ("New version", "Previous version")

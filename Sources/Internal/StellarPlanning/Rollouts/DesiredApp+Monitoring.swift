@@ -38,7 +38,7 @@ extension DesiredApp {
         let former = rollout.former.map { spec(of: $0.release).pinned(to: $0.release.images) }
         let isStopping = rollout.phase.failure?.ending == .stopped
         let changing = pinned.services.filter { service in
-            guard service.job == nil, rollout.stages[service.name] == nil, !isRestoring(service.name) else {
+            guard service.job == nil, rollout.stages[service.name] == nil, !isSuspended(service.name) else {
                 return false
             }
             // After a stop, only an old replica that is still there depends on the verdict.

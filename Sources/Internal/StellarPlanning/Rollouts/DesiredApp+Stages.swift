@@ -14,7 +14,7 @@ extension DesiredApp {
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
         var changed: [String: Rollout.Stage] = [:]
         var awaitedJobs: Set<String> = []
-        for service in pinned.services where service.replicas > 0 {
+        for service in pinned.services where service.replicas > 0 && !isSuspended(service.name) {
             let old = before?.service(named: service.name)
             let unfinished = previous?.rollout?.stages[service.name]
             let isSame = old.map { $0.runHashes == service.runHashes } ?? false

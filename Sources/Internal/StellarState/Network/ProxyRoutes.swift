@@ -160,7 +160,7 @@ package struct ProxyRoutes: Sendable, Hashable {
                 port: endpoint.port,
                 formerPorts: desired.oldSpecs(of: service.name).compactMapValues { $0.port(for: endpoint) },
                 isInRollout: desired.isReplacing(service),
-                isStopped: service.replicas == 0 || desired.isRestoring(service.name),
+                isStopped: service.replicas == 0 || desired.isSuspended(service.name),
                 isUntested: desired.rollout.map { $0.untested.isSuperset(of: desired.placedReplicas(of: service.name)) }
                     ?? false
             )
