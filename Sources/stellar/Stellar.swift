@@ -15,7 +15,7 @@ struct Stellar: AsyncParsableCommand {
         version: "stellar version \(StellarVersion.description)",
         subcommands: [
             Server.self, Config.self, DoctorCommand.self, HealthCommand.self, NameserverCommand.self,
-            AppArmorCommand.self,
+            AppArmorCommand.self, CheckBackupCommand.self,
         ]
     )
 

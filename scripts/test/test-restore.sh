@@ -78,6 +78,8 @@ repairs_an_empty_store() {
     sign 4 Edsger
     on 4 'systemctl stop stellar; rm -f /var/lib/stellar/stellar.db-*; : > /var/lib/stellar/stellar.db; systemctl start stellar || true'
     eventually on 4 'journalctl -u stellar | grep -q "Containers were left running"'
+    refused 'nothing was changed' with_credentials sctl cluster init root@server4 --restore $location-typo
+    on 4 '[ -e /var/lib/stellar/last-write ] && ! systemctl -q is-active stellar'
     with_credentials sctl cluster init root@server4 --restore $location
     serves_every_row
 }

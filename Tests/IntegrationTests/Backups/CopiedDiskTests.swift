@@ -122,6 +122,13 @@ struct CopiedDiskTests {
                 try await node.failsToStart(saying: "--restore URL")
                 try await expectEqual(node.read(), "newer")
             }
+            // The installer makes this check before it moves the store away.
+            let password = ClusterRestoreTests.password
+            try await expectStatus(node.checkBackup(at: location, password: password), 0)
+            for (url, password, cause) in [(location, "typo", "password"), (location + "x", password, location + "x")] {
+                let result = try await node.checkBackup(at: url, password: password)
+                #expect(result.status == 1 && result.output.contains(cause), "\(result)")
+            }
             try await ChildProcess.check("sh", ["-ec", "rm $0/stellar.db* $0/last-write", node.dataDirectory])
             try await node.start()
             try await expectValue(ClusterRestoreTests().restore(location, on: node)) {
@@ -154,6 +161,13 @@ extension StellarCluster.Node {
     fileprivate func setUpBackups(at location: String) async throws {
         let password = try file("password", ClusterRestoreTests.password)
         try await sctl("backups", "setup", location, "--password-file", password, "--schedule", distantSchedule)
+    }
+
+    fileprivate func checkBackup(at url: String, password: String) async throws -> ChildProcess.Result {
+        let request = #"{"storage": {"url": "\#(url)", "password": "\#(password)"}}"#
+        let settings = try file("check.json", #"{"DataDir": "\#(dataDirectory)"}"#)
+        let script = #"echo "$1" | "$0" check-backup --config "$2""#
+        return try await ChildProcess.run("sh", ["-c", script, BuiltProduct.path("stellar"), request, settings])
     }
 
     fileprivate func write(_ row: String) async throws {

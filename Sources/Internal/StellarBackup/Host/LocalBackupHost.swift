@@ -1,9 +1,11 @@
+import StellarAPI
 package import StellarCore
 package import StellarHost
 package import StellarState
 package import StellarStore
 import StellarSystem
 package import StellarVolumes
+import SwiftProtobuf
 
 /// The real host: restic, the volumes directory and containerd.
 package struct LocalBackupHost: BackupHost {
@@ -32,6 +34,14 @@ package struct LocalBackupHost: BackupHost {
 
     package func repository(at location: BackupLocation) throws -> any BackupRepository {
         try ResticRepository(location, node: node, directory: "\(dataDirectory)/backups")
+    }
+
+    /// Reads the manifest of the backup that a `RestoreCluster` request, given in JSON, selects.
+    package static func checkBackup(request json: String, node: String, dataDirectory: String) async throws {
+        let request = try BackupRestoreClusterRequest(jsonString: json)
+        let location = BackupLocation(request.storage)
+        let repository = try ResticRepository(location, node: node, directory: "\(dataDirectory)/backups")
+        _ = try await repository.manifest(of: repository.catalog().backup(at: request.at))
     }
 
     package func checkDirectory(_ path: String, savedTo location: BackupLocation) async throws {

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarPlatform
 import StellarRPC
+import SwiftProtobuf
 
 struct ClusterInit: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -82,9 +83,7 @@ struct ClusterInit: Verb {
         installer.setAddress(installer.facts.network.preferred)
         try installer.findPublicAddress()
         installer.noteAddresses()
-        if storage != nil, !rehearsal, let kept = try installer.host.run("retire_store").split(separator: "\n").last {
-            console.note("Moved the damaged store to \(kept). The volumes keep their data.".singleLine)
-        }
+        if let storage, !rehearsal { try retireDamagedStore(on: installer.host, restoringFrom: storage) }
         try installer.start()
         let previous = SavedContext.current()?.name
         if existing == nil || installer.isNew { try SavedContext.save(name, address: "\(target)") }
@@ -107,6 +106,16 @@ struct ClusterInit: Verb {
         let options = StellarEndpoint.socket == nil ? [] : ["--context", name]
         console.note("Next, in a directory with a compose file: \(Remedy(arguments: options + ["deploy"]))".singleLine)
         console.note("To add another server: \(Remedy(arguments: options + ["node", "add", "USER@HOST"]))".singleLine)
+    }
+
+    /// Does nothing if the store is intact, and fails if the server cannot read the backup.
+    private func retireDamagedStore(on host: RemoteHost, restoringFrom storage: BackupStorage) throws {
+        var request = BackupRestoreClusterRequest()
+        request.storage = storage
+        request.at = at ?? ""
+        let output = try host.run("retire_store", input: request.jsonString() + "\n")
+        guard let kept = output.split(separator: "\n").last else { return }
+        console.note("Moved the damaged store to \(kept). The volumes keep their data.".singleLine)
     }
 
     private func restore(from storage: BackupStorage, with installer: NodeInstaller, context: String) async throws {

@@ -86,9 +86,9 @@ final class RemoteHost {
     ///
     /// - Throws: ``Failure`` with the script's error message.
     @discardableResult
-    func run(_ command: String, _ arguments: [String] = []) throws -> String {
+    func run(_ command: String, _ arguments: [String] = [], input: String = "") throws -> String {
         let words = sudo + ["sh", "\(directory ?? "")/node.sh", command] + arguments
-        let result = try ssh(words.map(\.shellQuoted).joined(separator: " "), input: password)
+        let result = try ssh(words.map(\.shellQuoted).joined(separator: " "), input: password + input.utf8)
         guard result.status != 0 else { return result.output }
         let lines = result.output.split(whereSeparator: \.isNewline).map(String.init)
         throw Failure(

@@ -38,6 +38,17 @@ package struct Daemon: Sendable {
         try await AppArmorProfile.load()
     }
 
+    /// Throws if this host cannot read the backup that a `RestoreCluster` request selects. It needs no store.
+    ///
+    /// - Parameter request: in JSON.
+    package static func checkBackup(request: String, for configuration: DaemonConfiguration) async throws {
+        try await LocalBackupHost.checkBackup(
+            request: request,
+            node: configuration.nodeID,
+            dataDirectory: configuration.dataDirectory
+        )
+    }
+
     /// Runs until SIGTERM or SIGINT, which leave the containers running, or SIGUSR1, which stops them first.
     ///
     /// - Parameter reload: Returns the configuration that the daemon would have if it started now.
