@@ -77,7 +77,7 @@ struct BackupFaultTests {
         try await dead.refuses("volumes", "list", saying: "was removed")
         try await expectValue(dead.run("cluster", "health")) { ($0.output + $0.errors).contains("was removed") }
         try await expectValue(dead.run("logs", "shop.db")) { !$0.errors.contains("was removed") }
-        try await dead.sctl("node", "uncordon", dead.name, "--reinstate")
+        try await dead.sctl("node", "uncordon", dead.name, "--reinstate", "--yes")
         try await dead.sctl("exec", "shop.db", "--", "sh", "-c", "echo stale > /db/row")
         try await dead.refuses("backups", "run", saying: "is partial")
         try await expectValue(node.sctl("backups", "list")) { $0.contains("abandoned") }

@@ -161,7 +161,8 @@ struct ClusterRestoreTests {
             try await old.request("https://shop.test/row") == "saved"
         }
 
-        try await old.sctl("node", "uncordon", old.name, "--reinstate")
+        try await old.refuses("node", "uncordon", old.name, "--reinstate", saying: "add --yes")
+        try await old.sctl("node", "uncordon", old.name, "--reinstate", "--yes")
         try await old.sctl("exec", "notes.db", "--", "sh", "-c", "echo stale > /db/row")
         try await old.sctl("backups", "run", "notes")
         old.kill()

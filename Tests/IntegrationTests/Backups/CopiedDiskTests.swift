@@ -31,6 +31,7 @@ struct CopiedDiskTests {
             try await clone.start()
             try await eventually("the clone serves") { try await clone.read() == "old" }
             try await clone.sctl("backups", "run")
+            try await clone.refuses("node", "uncordon", real.name, "--reinstate", saying: "machine at \(clone.address)")
             try await clone.isInDoubt(true)
             await clone.stop()
 
@@ -45,7 +46,7 @@ struct CopiedDiskTests {
                 $0.contains("two machines") && $0.contains(clone.address)
             }
 
-            try await real.sctl("node", "uncordon", real.name, "--reinstate")
+            try await real.sctl("node", "uncordon", real.name, "--reinstate", "--yes")
             try await real.sctl("backups", "run")
             try await real.isInDoubt(false)
             try await clone.start()
@@ -87,7 +88,7 @@ struct CopiedDiskTests {
             try await real.isInDoubt(true)
             try await expectValue(peer.sctl("alerts", "list")) { $0.contains("reverted to a snapshot") }
             try await eventually("it keeps serving") { try await real.exec("shop.db.0", "true").status == 0 }
-            try await real.sctl("node", "uncordon", real.name, "--reinstate")
+            try await real.sctl("node", "uncordon", real.name, "--reinstate", "--yes")
             try await real.isInDoubt(false)
         }
     }

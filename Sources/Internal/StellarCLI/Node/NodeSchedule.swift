@@ -49,7 +49,7 @@ struct NodeUncordon: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "uncordon",
         abstract: "Allow new replicas on a cordoned or drained node.",
-        usage: "sctl [global options] node uncordon [--reinstate] <node>",
+        usage: "sctl [global options] node uncordon [--reinstate [--yes]] <node>",
         discussion: """
             Replicas do not move back automatically. To spread them again, use 'sctl node rebalance'.
 
@@ -69,14 +69,31 @@ struct NodeUncordon: Verb {
     )
     var reinstate = false
 
+    @Flag(name: .shortAndLong, help: "Do not ask before reinstating the node.") var yes = false
+
     func run() async throws {
         let node = try argument.name
         if reinstate {
+            if !yes { try await confirmReinstating(node) }
             try await withClient { try await $0.backups.reinstate(.with { $0.node = node }) }
             console.note("\(node) is reinstated. To see what is left to do: \(Remedy("cluster", "health"))".singleLine)
         }
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")
         console.note("replicas do not move back automatically; to spread them, run: \(Remedy("node", "rebalance"))")
+    }
+
+    private func confirmReinstating(_ node: String) async throws {
+        // A copy has the same name, so only the address tells the user which machine has answered.
+        let address = try await withClient { try await $0.cluster.nodes() }.first?.address ?? "an unknown address"
+        console.note("This declares the machine at \(address) to be the real \(node).".singleLine)
+        console.note(
+            "If another machine has made backups with a copy of its disk, that machine will refuse changes, and restores "
+                + "will skip its later backups. Its apps keep running until you shut it down. A cluster that was "
+                + "restored from the backups is not affected."
+        )
+        guard console.isInteractive && console.confirm("Continue?") else {
+            throw Failure("nothing was changed; if this is the right machine, add --yes", status: .conflict)
+        }
     }
 }
