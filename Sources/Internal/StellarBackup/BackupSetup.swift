@@ -126,6 +126,7 @@ extension BackupContext {
         let storage = request.storage
         let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
         var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
+        settings.formerURL = current?.location.url == storage.url ? current?.formerURL : current?.location.url
         if storage.password.isEmpty { settings.location.password = try await defaultPassword(for: storage.url) }
         let changes = try await preferenceChanges(for: request, at: settings.location)
         let (catalog, skipped) = try await prepare(settings, isCurrent: current?.location.url == storage.url)

@@ -72,6 +72,17 @@ import Testing
         }
     }
 
+    @Test func anUndoNamesTheFormerLocationOfItsBackup() async throws {
+        try await Shop.with { shop in
+            try shop.restore()
+            let snapshots = try shop.moveBackups(to: "/mnt/new", having: [])
+            let error = #expect(throws: StellarError.self) { try shop.restore { $0.undo = true } }
+            #expect(error?.message.hasSuffix("`sctl backups setup /mnt/backups`") == true, "\(error?.message ?? "")")
+            _ = try shop.moveBackups(to: "/mnt/backups", having: snapshots)
+            try shop.restore { $0.undo = true }
+        }
+    }
+
     @Test func aRestoreRunsTheMigrationAgainOrTheMatchingVersion() async throws {
         try await Shop.with { shop in
             try shop.deploy(2)
@@ -164,6 +175,16 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
             request.backsUp = false
             try await apps.commands.run(request) { _ in }
         }
+    }
+
+    /// Returns the snapshots of the previous location. The simulator has only one storage.
+    func moveBackups(to url: String, having snapshots: [RepositorySnapshot]) throws -> [RepositorySnapshot] {
+        let storage = try #require(trial.cluster.storage)
+        let previous = storage.snapshots
+        storage.snapshots = snapshots
+        _ = try trial.terminal.run(nil, isCoordinated: true) { try await $1.setUp(.with { $0.storage.url = url }) }
+            .get()
+        return previous
     }
 
     func restore(_ configure: (inout BackupRestoreRequest) -> Void = { _ in }) throws {

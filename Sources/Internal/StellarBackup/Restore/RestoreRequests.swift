@@ -205,6 +205,7 @@ extension BackupSession {
         step("Reading the backup")
         let settings = try context.settings()
         let catalog = try await catalog()
+        try settings.checkNotLeftBehind(at, in: catalog)
         return (catalog, try catalog.candidates(at: at, for: settings.isRehearsal ? nil : settings.series))
     }
 
@@ -356,6 +357,19 @@ extension BackupSession {
     private func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
         let finished = current.finishedServices(status: context.apps.context.store.status)
         try plan.add(dumps, to: current.withOwnSettings, replacing: current, finished: finished)
+    }
+}
+
+extension BackupSettings {
+    /// Throws if `id` is the id of a backup that this location lacks, and the cluster has had another location.
+    func checkNotLeftBehind(_ id: String, in catalog: BackupCatalog) throws {
+        guard let formerURL, (try? catalog.candidates(at: id, for: nil)) == nil else { return }
+        throw StellarError(
+            .notFound,
+            "there is no backup \(quoted(id)) at \(location.url) (see: \(Remedy("backups", "list"))). Earlier backups "
+                + "are at \(formerURL). To use one, first go back to that location, with its password and credentials: "
+                + "\(Remedy("backups", "setup", formerURL))"
+        )
     }
 }
 

@@ -45,6 +45,7 @@ struct UndoBackup: Sendable {
         do {
             let (settings, catalog) = (try context.settings(), try await session.catalog())
             if let id = restore.current?.restore?.undoBackup {
+                try settings.checkNotLeftBehind(id, in: catalog)
                 backup = try catalog.backup(at: id)
                 manifest = try await session.repository.manifest(of: backup)
             } else {

@@ -15,6 +15,8 @@ package struct BackupLocation: Sendable, Hashable, Codable {
 /// The cluster's backup configuration.
 package struct BackupSettings: Sendable, Hashable, Codable {
     package var location: BackupLocation
+    /// The URL of the location before this one, which still has the earlier backups.
+    package var formerURL: String?
     /// When this cluster was first set up for backups or was restored, in seconds since 1970. It tells the backups of a
     /// restored cluster from those of the original.
     package var series: Int64
