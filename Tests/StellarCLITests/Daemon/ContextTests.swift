@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Glibc
 import StellarAPI
+import StellarRPC
 import StellarTestKit
 import SwiftProtobuf
 import Testing
@@ -99,6 +100,35 @@ struct ContextTests {
                 ["default", "unix:///old.invalid"],
             ]
         )
+    }
+
+    /// The daemon answers as `first`. The context has the stolen node's host, and perhaps another one.
+    @Test(arguments: [("stolen", false), ("stolen", true), ("good", false), ("good", true)])
+    func aStolenNodeDoesNotAnswerItsOwnRemoval(first: String, hasOtherHost: Bool) async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.lists(nodes: [first: "alive"]), daemon.hasNoNodeKeys,
+                daemon.unary(StellarMethods.Cluster.forget) { (_: ClusterForgetRequest) -> ClusterForgetResponse in
+                    throw RPCError(.aborted, "the removal has arrived")
+                },
+            ]
+        } _: { address, daemon in
+            let result = try await shell(
+                #"""
+                cd; mkdir bin; PATH=$HOME/bin:$PATH; socket=\#(address.dropFirst("unix://".count))
+                printf '#!/bin/bash\necho "$*" >> ~/calls; exec sh -c "${@: -1}"\n' > bin/ssh; chmod +x bin/ssh
+                $0 context add lab ssh://thief$socket > /dev/null 2>&1
+                echo "node: ssh://thief$socket stolen" >> stellar/contexts/lab
+                ! \#(hasOtherHost) || echo "node: ssh://other$socket good" >> stellar/contexts/lab
+                : > calls; $0 --context lab node remove --gone --force --rotate stolen
+                grep -cw thief calls
+                """#
+            )
+            let isTrusted = first == "good" && hasOtherHost
+            #expect(result.output == "0\n", "\(result)")
+            #expect(result.errors.contains("it can pose as any other node") != isTrusted, "\(result)")
+            #expect(daemon.requests.contains { $0.contains("stolen") } == isTrusted, "\(result)")
+        }
     }
 
     @Test(.requires(.root, .sshd)) func connectsOverSSHWithoutForwardingAndDespiteTheUsersSettings() async throws {

@@ -209,16 +209,15 @@ struct NodeRemove: Verb {
         for (other, address) in candidates {
             var command = self
             if context?.isLogin == false, let host = context?.nodes[other.id] {
-                command.globals.context = nil
-                command.globals.addr = host.description
+                command = contacting(host)
             } else {
                 // The contacted node may be stolen, so it must not make sctl run ssh or open a local socket.
                 guard let address, !address.contains("/"), !address.hasPrefix("unix:") else { continue }
                 command.globals.otherNode = address
             }
             // From this machine, a private address may lead to another cluster.
-            guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
-                seen.first?.id == other.id, seen.contains(where: { $0.id == node && $0.address == contacted.address }),
+            guard let seen = await command.listedNodes(), seen.first?.id == other.id,
+                seen.contains(where: { $0.id == node && $0.address == contacted.address }),
                 try await command.localNode() != node
             else { continue }
             return command
@@ -235,13 +234,8 @@ struct NodeRemove: Verb {
     private func trustingAnotherNode(than node: String, in context: SavedContext?) async throws -> Self {
         let suspect = context?.nodes[node]
         for (_, host) in (context?.ownNodes ?? [:]).sorted(by: { $0.key < $1.key }) where host != suspect {
-            guard context?.isLogin == false else { break }
-            var command = self
-            (command.globals.context, command.globals.addr) = (nil, host.description)
-            guard let seen: [ClusterNode] = try? await command.withClient(nil, { try await $0.cluster.nodes() }),
-                seen.first?.id != node
-            else { continue }
-            return command
+            let command = contacting(host)
+            if let seen = await command.listedNodes(), seen.first?.id != node { return command }
         }
         let options = ["--gone"] + (force ? ["--force"] : []) + ["--rotate", node]
         let address = context?.isLogin == false ? "ssh://USER@HOST" : "ADDRESS"
@@ -254,6 +248,16 @@ struct NodeRemove: Verb {
             ]
         )
     }
+
+    private func contacting(_ host: SSHHost) -> Self {
+        var command = self
+        command.globals.context = nil
+        command.globals.addr = host.description
+        return command
+    }
+
+    /// All nodes, starting with the one that this command contacts; nil if that does not answer.
+    private func listedNodes() async -> [ClusterNode]? { try? await withClient { try await $0.cluster.nodes() } }
 
     /// The name of this machine's node, if sctl uses that node's certificate.
     private func localNode() async throws -> String? {
