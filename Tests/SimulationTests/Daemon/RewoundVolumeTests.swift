@@ -5,6 +5,7 @@ import StellarCore
 import StellarOrchestrator
 import StellarState
 import SwiftProtobuf
+import Synchronization
 import Testing
 
 @testable import StellarSimulator
@@ -80,6 +81,32 @@ import Testing
             #expect(error?.message.hasSuffix("`sctl backups setup /mnt/backups`") == true, "\(error?.message ?? "")")
             _ = try shop.moveBackups(to: "/mnt/backups", having: snapshots)
             try shop.restore { $0.undo = true }
+        }
+    }
+
+    @Test func aPlanSaysWhatHappensToANewerCopyAndHowToRollBack() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            try shop.run { try await $0.volumes.copy("shop.data", to: shop.otherNode) { _ in } }
+            try shop.run { try await $0.commands.run(.stop("shop")) { _ in } }
+            shop.losePrimary()
+            let warnings = try shop.plan().warnings
+            #expect(warnings.contains { $0.contains("newer than") && $0.contains("to the trash") }, "\(warnings)")
+            #expect(warnings.contains { $0.hasSuffix("`sctl rollback shop 1 --yes`") }, "\(warnings)")
+        }
+    }
+
+    @Test func givingUpARestoreDiscardsNoWrites() async throws {
+        try await Shop.with { shop in
+            try shop.restore()
+            #expect(try shop.plan(undo: true).discardsWrites)
+            try shop.run { apps in
+                var hold = RestoreHold(id: 1, source: "shop.data", services: ["db"])
+                hold.undoBackup = await apps.commands.latest("shop")?.undoBackup
+                let step = RestoreStep(definition: nil, hold: hold, continuing: nil)
+                try await apps.commands.run(.restore("shop", step)) { _ in }
+            }
+            #expect(try !shop.plan(undo: true).discardsWrites)
         }
     }
 
@@ -185,6 +212,23 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         _ = try trial.terminal.run(nil, isCoordinated: true) { try await $1.setUp(.with { $0.storage.url = url }) }
             .get()
         return previous
+    }
+
+    func losePrimary() {
+        if let home = trial.cluster.lives[0]?.daemon?.store.primaries(of: "shop").first?.claim.node {
+            trial.cluster.powerOff(trial.cluster.index(of: home))
+        }
+        trial.cluster.run(for: .seconds(90))
+    }
+
+    func plan(undo: Bool = false) throws -> BackupRestoreSummary {
+        try trial.terminal.run(nil, isCoordinated: true) { _, backups in
+            let plan = Mutex(BackupRestoreSummary())
+            try await backups.planRestore(.with { ($0.name, $0.undo) = ("shop.data", undo) }) { event in
+                if event.hasPlan { plan.withLock { $0 = event.plan } }
+            }
+            return plan.withLock { $0 }
+        }.get()
     }
 
     func restore(_ configure: (inout BackupRestoreRequest) -> Void = { _ in }) throws {

@@ -133,7 +133,7 @@ struct VolumeSafetyTests {
             // Undelete brings back the copy, and warns that it is not the primary.
             test.run(.delete("shop.data", node: nil))
             test.wait(5)
-            test.run(refusal: "on n1, and all later writes will be lost") {
+            test.run(refusal: "on n1, and lacks all later writes") {
                 _ = try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: false)
             }
             test.run(.undelete("shop.data"))

@@ -36,8 +36,9 @@ extension AppRestore {
                 )
             }
         }
+        // Nothing has used the volumes since an unfinished restore saved them.
         summary.discardsWrites =
-            plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
+            purpose != .giveUp && plan.volumes.contains { catalog.claims(of: $0).contains(where: \.hasData) }
             || !isCopy && !plan.dumpsWithoutVolumes.isEmpty
         switch undo {
         case .skip(let gaps): summary.notBackedUp = gaps
@@ -93,9 +94,16 @@ extension AppRestore {
                     && nodes.availableIDs.contains(holder.node)
             }.map { holder in
                 let data = VolumeReport.describe(holder, now: session.context.clock.unixSeconds)
+                let isReplaced = plan.parts[holder.node]?.volumes.contains { $0.id == report.volume } == true
+                let fate =
+                    isReplaced
+                    ? "The restore moves it to the trash. "
+                    : holder.status.role == .copy
+                        ? "After the restore, it goes to the trash if \(holder.node) is needed for a standby copy. "
+                        : ""
                 return
                     "\(data) of volume \(report.volume) \(holder.status.updatedAt == nil ? "may be" : "is") newer than "
-                    + "this backup. To use it, do not restore, but run: \(Remedy("volumes", "promote", report.volume, "--node", holder.node))"
+                    + "this backup. \(fate)To use it, do not restore, but run: \(Remedy("volumes", "promote", report.volume, "--node", holder.node))"
             }
         }
     }

@@ -354,7 +354,7 @@ package struct VolumeCommands: Sendable {
         let losses =
             isComplete
             ? []
-            : ["volume \(volume) will revert to its data from \(time) on \(node), and all later writes will be lost"]
+            : ["the undeleted data of volume \(volume) is from \(time) on \(node), and lacks all later writes"]
         let outcome = try await replacePrimary(
             of: [report],
             by: .undelete(item: found.id),

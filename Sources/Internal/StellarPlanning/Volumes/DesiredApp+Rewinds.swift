@@ -91,7 +91,7 @@ extension DesiredApp {
             return "the data of volume \(volume) may not fit the app. \(deploy)"
         }
         return "the data of volume \(volume) is from version \(version), and may not fit version \(release.id.number). "
-            + "\(deploy). To run the version that matches the data: \(Remedy("rollback", name, version))"
+            + "\(deploy). To run the version that matches the data: \(Remedy("rollback", name, version, "--yes"))"
     }
 
     /// Names the due steps and files, such as `the job migrate`; nil if there are none.
