@@ -1,13 +1,14 @@
 import StellarAPI
-import StellarAgent
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
 import StellarState
+import StellarTestKit
 import SwiftProtobuf
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarSimulator
 
 /// Whichever way a database goes back to before a migration, the code follows it.
@@ -107,6 +108,15 @@ import Testing
                 try await apps.commands.run(.restore("shop", step)) { _ in }
             }
             #expect(try !shop.plan(undo: true).discardsWrites)
+        }
+    }
+
+    @Test func aCopyThatOverlapsADeployNamesNoVersion() async throws {
+        try await Shop.with { shop in
+            let status = try #require(shop.primary)
+            try expectEqual(shop.lastUse(committing: status)?.version, 1)
+            try shop.deploy(2)
+            try expectNil(shop.lastUse(committing: status))
         }
     }
 
@@ -214,10 +224,20 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         return previous
     }
 
+    var primary: VolumeStatus? { trial.cluster.lives[0]?.daemon?.store.primaries(of: "shop").first }
+    private var home: Int { trial.cluster.index(of: primary?.claim.node ?? "") }
+
+    /// The last use of a copy that began with this status, and ends now.
+    func lastUse(committing status: VolumeStatus) throws -> VolumeStatus.LastUse? {
+        let keeper = try #require(trial.cluster.lives[home]?.daemon?.reconciler.volumes)
+        let transfer = VolumeTransfer(token: "copy", copies: [status])
+        return try trial.terminal.run(nil) { _, _ in try await keeper.saveSequenceNumbers(of: transfer) }.get().copies[
+            0
+        ].lastUse
+    }
+
     func losePrimary() {
-        if let home = trial.cluster.lives[0]?.daemon?.store.primaries(of: "shop").first?.claim.node {
-            trial.cluster.powerOff(trial.cluster.index(of: home))
-        }
+        trial.cluster.powerOff(home)
         trial.cluster.run(for: .seconds(90))
     }
 

@@ -378,13 +378,18 @@ extension VolumeKeeper {
 
     /// Saves each copy's sequence number in the status of its primary. Call this before the target commits the copies, so that
     /// a copy never has a higher number than its primary.
-    func saveSequenceNumbers(of transfer: VolumeTransfer) async throws {
+    ///
+    /// - Returns: The transfer to commit. If a deploy has begun since it started, its copies may be of either version.
+    func saveSequenceNumbers(of transfer: VolumeTransfer) async throws -> VolumeTransfer {
         try await changing(transfer.copies[0].volume.app) { local in
-            for copy in transfer.copies {
+            var current = transfer
+            for (index, copy) in transfer.copies.enumerated() {
                 guard var status = local.primary(copy.volume) else { throw await unavailable(copy.volume, local) }
                 status.sequence = copy.sequence
                 try await write(status, &local)
+                if status.lastUse?.code != copy.lastUse?.code { current.copies[index].lastUse = nil }
             }
+            return current
         }
     }
 

@@ -120,8 +120,7 @@ struct VolumeSender: Sendable {
     }
 
     private func commit(_ transfer: VolumeTransfer) async throws -> [StoreEntry] {
-        try await keeper.saveSequenceNumbers(of: transfer)
-        return try await call(.commit(transfer))
+        try await call(.commit(keeper.saveSequenceNumbers(of: transfer)))
     }
 
     private func call(_ action: VolumeRequest.Action, adding claims: [VolumeClaim] = []) async throws -> [StoreEntry] {
