@@ -84,9 +84,9 @@ import Testing
         let desired = try shop(#""replicas": 1"#, #""volumes": ["data:/data"]"#)
         let door = Node(id: "door", labels: [NodeGroups.label: "public"])
         let inside = try restore(desired, on: [door, Node(id: "x"), Node(id: "y")]).definition
-        #expect(inside?.assignment.slots(on: "x").count == 2)
+        #expect(inside?.assignment.replicas(on: "x").count == 2)
         let outside = try restore(desired, on: [door]).definition
-        #expect(outside?.group == "public" && outside?.assignment.slots(on: "door").count == 2)
+        #expect(outside?.group == "public" && outside?.assignment.replicas(on: "door").count == 2)
     }
 
     @Test func restoresOnANodeThatCanRunTheImage() throws {
@@ -283,7 +283,7 @@ import Testing
     func aDeployComesBackWithTheCodeThatRanOnTheData(progress: String, image: String) throws {
         var desired = try shop(#""replicas": 1"#)
         if progress == "stopped" {
-            let failure = DeployFailure(.stopped, of: desired.app.slots[0], because: "it has failed")
+            let failure = DeployFailure(.stopped, of: desired.app.replicaIDs[0], because: "it has failed")
             desired.release.stop = Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: true)
         } else {
             startUpdate(of: &desired)

@@ -55,7 +55,7 @@ import Testing
 
     @Test func keepsSingleReplicasTogetherAndSpreadsTheOthers() throws {
         var input = cluster
-        input.load = ["a": NodeLoad(slots: 1)]
+        input.load = ["a": NodeLoad(replicas: 1)]
         let desired = try apply(.deploy(app(Self.plain, Self.volume, #""replicas": 3"#, #""mode": "global""#)), input)
         #expect(desired.group == NodeGroups.main)
         #expect(desired.singleServices(on: "b") == ["s0", "s1"])
@@ -78,7 +78,7 @@ import Testing
 
         let spec = try app(Self.plain, Self.volume)
         var input = cluster
-        input.homes[spec.services[1].volumeIDs(of: spec.slots[1])[0]] = "b"
+        input.homes[spec.services[1].volumeIDs(of: spec.replicaIDs[1])[0]] = "b"
         try expectEqual(nodes(apply(.deploy(spec), input)), ["b", "b"])
     }
 
@@ -168,7 +168,7 @@ import Testing
 
     @Test func leavesAScatteredAppAloneUntilItIsRebalanced() throws {
         var old = try apply(.deploy(app(Self.plain, Self.plain, Self.volume)))
-        for (id, node) in zip(old.app.slots, ["b", "a", "c"]) { old.assignment[id] = node }
+        for (id, node) in zip(old.app.replicaIDs, ["b", "a", "c"]) { old.assignment[id] = node }
         try expectEqual(apply(.deploy(old.app), to: old).assignment, old.assignment)
         #expect(nodes(old.rebalanced(cluster, now: 2)) == ["c", "c", "c"])
     }
@@ -186,7 +186,7 @@ import Testing
         let desired = try apply(.deploy(app(Self.plain, Self.plain)))
         #expect(desired.rebalanced(cluster, now: 2) == desired)
         var input = cluster
-        input.load = ["a": NodeLoad(slots: 2)]
+        input.load = ["a": NodeLoad(replicas: 2)]
         #expect(nodes(desired.rebalanced(input, now: 2)) == ["b", "b"])
     }
 

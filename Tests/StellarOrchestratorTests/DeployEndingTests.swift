@@ -561,7 +561,7 @@ struct CommandPhaseTests {
         case .updating: try shop.updating()
         case .rollingBack:
             try shop.updating().nextBatch(Shop.input).nextBatch(Shop.input).rollingBack(
-                after: DeployFailure(.rolledBack, of: shop.app(1).slots[0], because: "api failed"),
+                after: DeployFailure(.rolledBack, of: shop.app(1).replicaIDs[0], because: "api failed"),
                 Shop.input
             )
         case .stopping: try shop.updating().failure(of: "web").next(Shop.input)
@@ -660,7 +660,7 @@ struct CommandPhaseTests {
         extent.statedCounts = ["db"]
         let updating = try Shop.run(.deploy(shop.app(2), extent: extent), on: before)
         try #require(updating.wantedReplicas(of: "db") == 2 && updating.wantedReplicas(of: "idle") == 1)
-        let failure = DeployFailure(.rolledBack, of: shop.app(1).slots[0], because: "api failed")
+        let failure = DeployFailure(.rolledBack, of: shop.app(1).replicaIDs[0], because: "api failed")
         let after =
             isCancelled
             ? try Shop.plan(.rollback(before.release), from: updating).after

@@ -48,7 +48,7 @@ struct DeployExtentTests {
             createdAt: 0,
             images: [shared: digest, own: digest]
         )
-        for id in app.slots { current.assignment[id] = "n1" }
+        for id in app.replicaIDs { current.assignment[id] = "n1" }
         let extent = DeployExtent(services: ["web"])
         let merged = extent.merge(app, into: current)
         #expect(merged.services.map { ImageReference($0.image)?.digest } == [nil, digest, nil])

@@ -129,7 +129,7 @@ struct HealingStepTests {
         #expect(step(app(), lost, room: 0) == app())
         #expect(step(app(), lost, room: 1).moves.count == 1)
         let moved = step(app(), lost)
-        #expect(moved.assignment.slots(on: "a").count == 3 && Set(moved.moves.values.map(\.from)) == ["b", "c"])
+        #expect(moved.assignment.replicas(on: "a").count == 3 && Set(moved.moves.values.map(\.from)) == ["b", "c"])
     }
 
     @Test func drainKeepsOldReplicaUntilNewOneIsReady() throws {
@@ -155,7 +155,7 @@ struct HealingStepTests {
         #expect(step(app, ["c": away(600)]) == app)
         #expect(step(app, ["c": ReschedulePlanner.NodeCondition(schedule: .draining)]) == app)
         let forgotten = ReschedulePlanner.NodeCondition(absence: .seconds(600), isForgotten: true)
-        #expect(step(app, ["c": forgotten]).assignment.slots(on: "c").isEmpty)
+        #expect(step(app, ["c": forgotten]).assignment.replicas(on: "c").isEmpty)
     }
 
     @Test func downtimeCountsFromLastSeen() {

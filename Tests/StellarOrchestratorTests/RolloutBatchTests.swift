@@ -241,7 +241,7 @@ import Testing
         try expectEqual(DesiredApp(decoding: first.encoded), first)
         first.rollout?.phase = .stopping(failure(), failed: ["web"])
         first.release.stop = Release.Stop(failure: failure(), unchanged: ["web"], mayHaveMigrated: true)
-        first.release.upgradedReplicas = [first.app.slots[0]: first.app.services[0]]
+        first.release.upgradedReplicas = [first.app.replicaIDs[0]: first.app.services[0]]
         first.impose(.scale(service: "web", replicas: 2))
         first.lastFailure = failure()
         try expectEqual(DesiredApp(decoding: first.encoded), first)

@@ -74,7 +74,7 @@ struct RolloutTests {
             async let created = nodes["n1"].apps.create(app("2") { $0.maxParallel = 3 }, log.report)
             func there() throws -> [String] {
                 let desired = try nodes["n1"].reconciler.cache.current.apps["demo"]
-                return desired?.assignment.slots(on: "n3").map(\.description) ?? []
+                return desired?.assignment.replicas(on: "n3").map(\.description) ?? []
             }
             try await eventually("it waits for the replica there") {
                 try there().contains { log.words.joined().contains("\($0): waiting to become ready") }

@@ -10,7 +10,7 @@ import Testing
 private func shop(_ version: Int = 1, services: [String] = ["web", "worker", "cache"]) -> DesiredApp {
     let app = App(name: "shop", services: services.map { Service(name: $0, image: "docker.io/library/app:\(version)") })
     var desired = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
-    for id in app.slots { desired.assignment[id] = "a" }
+    for id in app.replicaIDs { desired.assignment[id] = "a" }
     return desired
 }
 
@@ -249,7 +249,7 @@ struct RolloutStatusKeyTests {
         try await withStore { store in
             let first = try await commit(shop(1).release, over: nil, in: store)
             var current = try await commit(shop(second == "resized" ? 3 : 2).release, over: first, in: store)
-            let failure = DeployFailure(.stopped, of: current.app.slots[0], because: "it failed")
+            let failure = DeployFailure(.stopped, of: current.app.replicaIDs[0], because: "it failed")
             if second == "stopped" {
                 current.release.stop = Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: false)
             } else if second == "unfinished" {
@@ -288,14 +288,14 @@ struct RolloutStatusKeyTests {
 
     @Test func theSpecsOfAReleaseIncludeThoseOfItsUpgradedReplicas() {
         var release = shop(1).release
-        release.upgradedReplicas[release.app.slots[0]] = shop(2).app.services[0]
+        release.upgradedReplicas[release.app.replicaIDs[0]] = shop(2).app.services[0]
         #expect(release.specs.map { $0.services[0].image.suffix(1) } == ["1", "2"])
     }
 
     @Test func anUpgradedReplicaGetsANewSecretToo() {
         var release = shop(1, services: ["web"]).release
         release.app.services[0].process.env = ["PW=secret://pw"]
-        release.upgradedReplicas[release.app.slots[0]] = release.app.services[0]
+        release.upgradedReplicas[release.app.replicaIDs[0]] = release.app.services[0]
         release.pinSecrets(to: ["pw": "new"])
         #expect(release.specs.map(\.secretVersions) == [["pw": "new"], ["pw": "new"]])
     }

@@ -19,9 +19,12 @@ public struct App: Sendable, Hashable {
     }
 
     /// The IDs of all replicas, in service order. Each service's replicas are numbered from 0.
-    public var slots: [ContainerID] {
-        services.flatMap { service in
-            (0..<max(0, service.replicas)).map { ContainerID(app: name, service: service.name, replica: $0) }
+    ///
+    /// If the app is invalid because it has more than ``AppFile/maximumReplicas`` replicas, the rest are left out.
+    public var replicaIDs: [ContainerID] {
+        services.reduce(into: []) { ids, service in
+            let count = min(max(0, service.replicas), AppFile.maximumReplicas - ids.count)
+            ids += (0..<count).map { ContainerID(app: name, service: service.name, replica: $0) }
         }
     }
 

@@ -38,15 +38,15 @@ public struct NodeCapacity: Sendable, Hashable, Codable {
 /// The number of replicas assigned to a node, and the resources that they reserve.
 public struct NodeLoad: Sendable, Hashable {
     /// The number of replicas.
-    public var slots: Int
+    public var replicas: Int
     /// The sum of the replicas' CPU reservations, in thousandths of a CPU.
     public var cpuMillis: UInt64
     /// The sum of the replicas' memory reservations, in bytes.
     public var memory: UInt64
 
     /// Creates a load. The defaults describe an empty node.
-    public init(slots: Int = 0, cpuMillis: UInt64 = 0, memory: UInt64 = 0) {
-        self.slots = slots
+    public init(replicas: Int = 0, cpuMillis: UInt64 = 0, memory: UInt64 = 0) {
+        self.replicas = replicas
         self.cpuMillis = cpuMillis
         self.memory = memory
     }
@@ -55,7 +55,7 @@ public struct NodeLoad: Sendable, Hashable {
     ///
     /// A job reserves nothing, because it is usually not running.
     public mutating func add(_ service: Service) {
-        slots += 1
+        replicas += 1
         guard service.job == nil else { return }
         cpuMillis = cpuMillis.addingClamped(service.reservations.cpuMillis ?? 0)
         memory = memory.addingClamped(service.reservations.memory ?? 0)

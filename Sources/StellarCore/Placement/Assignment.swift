@@ -6,18 +6,18 @@ public struct Assignment: Sendable, Hashable {
     public init() {}
 
     /// Accesses the ID of a replica's node. The value is `nil` if the replica is not assigned.
-    public subscript(slot: ContainerID) -> String? {
-        get { nodes[slot] }
-        set { nodes[slot] = newValue }
+    public subscript(replica: ContainerID) -> String? {
+        get { nodes[replica] }
+        set { nodes[replica] = newValue }
     }
 
     /// Each replica and the ID of its node, sorted by replica.
-    public var entries: [(slot: ContainerID, node: String)] {
+    package var entries: [(slot: ContainerID, node: String)] {
         nodes.sorted { $0.key < $1.key }.map { (slot: $0.key, node: $0.value) }
     }
 
     /// Returns the replicas that are assigned to a node, sorted.
-    public func slots(on node: String) -> [ContainerID] {
+    public func replicas(on node: String) -> [ContainerID] {
         nodes.filter { $0.value == node }.keys.sorted()
     }
 
@@ -37,6 +37,13 @@ public struct Assignment: Sendable, Hashable {
     public var count: Int { nodes.count }
     /// Whether no replica is assigned.
     public var isEmpty: Bool { nodes.isEmpty }
+}
+
+extension Assignment: Sequence {
+    /// Returns an iterator over each replica and the ID of its node, sorted by replica.
+    public func makeIterator() -> IndexingIterator<[(replica: ContainerID, node: String)]> {
+        entries.map { (replica: $0.slot, node: $0.node) }.makeIterator()
+    }
 }
 
 extension Assignment: Codable {

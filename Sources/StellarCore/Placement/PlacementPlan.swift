@@ -14,7 +14,7 @@ public struct PlacedApp: Sendable, Hashable {
     }
 
     /// Returns the service spec that a replica currently uses.
-    package func service(of slot: ContainerID) -> Service? { former[slot] ?? app.service(named: slot.service) }
+    package func service(of replica: ContainerID) -> Service? { former[replica] ?? app.service(named: replica.service) }
 }
 
 /// The steps that the nodes must take to change one placed app into another.
@@ -38,7 +38,7 @@ public struct PlacementPlan: Sendable, Hashable {
     /// An action for one replica on one node.
     public struct Step: Sendable, Hashable, CustomStringConvertible {
         /// The replica's ID.
-        public let slot: ContainerID
+        public let replica: ContainerID
         /// The replica's service: the old spec for ``Action/remove``, and the new spec otherwise.
         public let service: Service
         /// The ID of the node that performs the action.
@@ -48,8 +48,9 @@ public struct PlacementPlan: Sendable, Hashable {
         /// The ID of the previous node if this step creates a replica that is moving, and `nil` otherwise.
         public let source: String?
 
-        init(_ action: Action, _ slot: ContainerID, _ service: Service, on node: String, from source: String? = nil) {
-            self.slot = slot
+        init(_ action: Action, _ replica: ContainerID, _ service: Service, on node: String, from source: String? = nil)
+        {
+            self.replica = replica
             self.service = service
             self.node = node
             self.action = action
@@ -58,7 +59,7 @@ public struct PlacementPlan: Sendable, Hashable {
 
         /// A summary of the step, such as `create shop.web.2 on ctr-01 (moves from ctr-00)`.
         public var description: String {
-            "\(action.rawValue) \(slot) on \(node)" + (source.map { " (moves from \($0))" } ?? "")
+            "\(action.rawValue) \(replica) on \(node)" + (source.map { " (moves from \($0))" } ?? "")
         }
     }
 
@@ -72,8 +73,8 @@ public struct PlacementPlan: Sendable, Hashable {
     ///   - new: The desired app, or `nil` to delete the app.
     public init(from old: PlacedApp?, to new: PlacedApp?) {
         var before: [ContainerID: (node: String, service: Service)] = [:]
-        for (slot, node) in old?.assignment.entries ?? [] {
-            before[slot] = old?.service(of: slot).map { (node, $0) }
+        for (replica, node) in old?.assignment.entries ?? [] {
+            before[replica] = old?.service(of: replica).map { (node, $0) }
         }
         var hashes: [Service: SpecificationHash] = [:]
         func hash(_ service: Service) -> SpecificationHash {
@@ -83,23 +84,23 @@ public struct PlacementPlan: Sendable, Hashable {
             return made
         }
         var steps: [Step] = []
-        for (slot, node) in new?.assignment.entries ?? [] {
-            guard let service = new?.service(of: slot) else { continue }
-            guard let was = before.removeValue(forKey: slot) else {
-                steps.append(Step(.create, slot, service, on: node))
+        for (replica, node) in new?.assignment.entries ?? [] {
+            guard let service = new?.service(of: replica) else { continue }
+            guard let was = before.removeValue(forKey: replica) else {
+                steps.append(Step(.create, replica, service, on: node))
                 continue
             }
             if was.node != node {
-                steps.append(Step(.remove, slot, was.service, on: was.node))
-                steps.append(Step(.create, slot, service, on: node, from: was.node))
+                steps.append(Step(.remove, replica, was.service, on: was.node))
+                steps.append(Step(.create, replica, service, on: node, from: was.node))
             } else {
                 let isSame = was.service == service || hash(was.service) == hash(service)
-                steps.append(Step(isSame ? .keep : .replace, slot, service, on: node))
+                steps.append(Step(isSame ? .keep : .replace, replica, service, on: node))
             }
         }
-        for (slot, was) in before { steps.append(Step(.remove, slot, was.service, on: was.node)) }
+        for (replica, was) in before { steps.append(Step(.remove, replica, was.service, on: was.node)) }
         self.steps = steps.sorted {
-            ($0.slot, $0.action == .remove ? 0 : 1) < ($1.slot, $1.action == .remove ? 0 : 1)
+            ($0.replica, $0.action == .remove ? 0 : 1) < ($1.replica, $1.action == .remove ? 0 : 1)
         }
     }
 }

@@ -265,7 +265,7 @@ struct ServicePlacement {
         for (index, value) in values(of: node.id).enumerated() { rank.append(domains[index][value, default: 0]) }
         rank.append(replicas[node.id, default: 0])
         rank.append(missingPaths(on: node))
-        rank.append(input.load == nil ? 0 : assigned.slots)
+        rank.append(input.load == nil ? 0 : assigned.replicas)
         rank.append(place)
         return rank
     }

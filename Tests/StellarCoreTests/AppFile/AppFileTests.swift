@@ -78,7 +78,7 @@ import Testing
         #expect(service.process == Service.Process(uid: 0, gid: 0, args: ["redis-server"]))
         #expect(service.labels == ["env": "prod"])
         #expect(service.network && service.restart == .always && service.replicas == 1)
-        #expect(app.slots.map(\.description) == ["example.redis.0"])
+        #expect(app.replicaIDs.map(\.description) == ["example.redis.0"])
     }
 
     @Test func parsesEveryField() throws {
@@ -139,7 +139,7 @@ import Testing
             stopGracePeriod: .seconds(30)
         )
         #expect(service == expected)
-        #expect(app.slots.count == 3)
+        #expect(app.replicaIDs.count == 3)
     }
 
     @Test func encodedFilesParseToTheSameApp() throws {
@@ -313,9 +313,9 @@ import Testing
             name: "a",
             services: [Service(name: "b", image: "c", replicas: 2), Service(name: "d", image: "c")]
         )
-        #expect(app.slots.map(\.description) == ["a.b.0", "a.b.1", "a.d.0"])
+        #expect(app.replicaIDs.map(\.description) == ["a.b.0", "a.b.1", "a.d.0"])
         #expect(app.service(named: "d") == app.services[1] && app.service(named: "e") == nil)
-        #expect(App(name: "a", services: [Service(name: "b", image: "c", replicas: -1)]).slots.isEmpty)
+        #expect(App(name: "a", services: [Service(name: "b", image: "c", replicas: -1)]).replicaIDs.isEmpty)
     }
 
     @Test func byteOrderMarkIsSkipped() throws {

@@ -23,7 +23,7 @@ import Testing
     private func nodes(_ services: Service..., from nodeOfFirst: String? = nil) throws -> [String] {
         let app = App(name: "app", services: services)
         var previous = Assignment()
-        previous[app.slots[0]] = nodeOfFirst
+        previous[app.replicaIDs[0]] = nodeOfFirst
         return try Placement.assign(app, to: input, keeping: previous).entries.map(\.node)
     }
 

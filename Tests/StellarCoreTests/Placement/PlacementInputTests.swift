@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test func prefersNodesWithFewestContainers() throws {
-        let input = PlacementInput(nodes: Self.zones, load: ["a1": NodeLoad(slots: 5), "a2": NodeLoad(slots: 1)])
+        let input = PlacementInput(nodes: Self.zones, load: ["a1": NodeLoad(replicas: 5), "a2": NodeLoad(replicas: 1)])
         try expectEqual(Placement.assign(Self.app(2), to: input).entries.map(\.node), ["a3", "b1"])
         // Other services of the same app count towards the load.
         var two = Self.app(1)
@@ -80,7 +80,7 @@ import Testing
     @Test func reservesMemoryAndOvercommitsCPUAsLastResort() throws {
         let nodes = [Self.node("small", memory: 1 << 30), Self.node("large", memory: 4 << 30)]
         let app = Self.app(3) { $0.reservations.memory = 1 << 30 }
-        let load = ["large": NodeLoad(slots: 1, memory: 2 << 30)]
+        let load = ["large": NodeLoad(replicas: 1, memory: 2 << 30)]
         try expectEqual(
             Self.counts(Placement.assign(app, to: PlacementInput(nodes: nodes, load: load))),
             [
@@ -117,7 +117,7 @@ import Testing
         job.job = JobPolicy()
         var load = NodeLoad()
         load.add(job)
-        #expect(load == NodeLoad(slots: 1))
+        #expect(load == NodeLoad(replicas: 1))
     }
 
     @Test(arguments: ["amd64", "arm64"]) func servicesThatShareAVolumeNeedACommonPlatform(cpu: String) throws {
@@ -167,13 +167,13 @@ import Testing
     }
 
     @Test func loadIsClampedAndIgnoresServicesWithoutReservations() {
-        var load = NodeLoad(slots: 1, cpuMillis: .max - 1, memory: .max - 1)
+        var load = NodeLoad(replicas: 1, cpuMillis: .max - 1, memory: .max - 1)
         var service = Service(name: "s", image: "i")
         load.add(service)
-        #expect(load == NodeLoad(slots: 2, cpuMillis: .max - 1, memory: .max - 1))
+        #expect(load == NodeLoad(replicas: 2, cpuMillis: .max - 1, memory: .max - 1))
         service.reservations = Reservations(cpuMillis: 1000, memory: 1 << 30)
         load.add(service)
-        #expect(load == NodeLoad(slots: 3, cpuMillis: .max, memory: .max))
+        #expect(load == NodeLoad(replicas: 3, cpuMillis: .max, memory: .max))
     }
 
     @Test func nodeWithUnknownCapacityAcceptsAnyService() throws {
@@ -196,7 +196,7 @@ import Testing
         previous[ContainerID(app: "a", service: "s", replica: 0)] = "full"
         var input = PlacementInput(
             nodes: [node("full"), node("free")],
-            load: ["full": NodeLoad(slots: 1, memory: 6 << 30)]
+            load: ["full": NodeLoad(replicas: 1, memory: 6 << 30)]
         )
         input.before = app(1 << 30)
         try expectEqual(Placement.assign(app(2 << 30), to: input, keeping: previous).entries.map(\.node), ["full"])

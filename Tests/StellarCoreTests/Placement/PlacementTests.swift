@@ -44,9 +44,9 @@ import Testing
             services: [Service(name: "one", image: "i", replicas: 2), Service(name: "two", image: "i")]
         )
         let assignment = try Placement.assign(app, to: Self.nodes)
-        #expect(assignment.entries.map { "\($0.slot)=\($0.node)" } == ["x.one.0=a", "x.one.1=c", "x.two.0=c"])
-        #expect(assignment.slots(on: "c").map(\.description) == ["x.one.1", "x.two.0"])
-        #expect(assignment.count == app.slots.count)
+        #expect(assignment.map { "\($0.replica)=\($0.node)" } == ["x.one.0=a", "x.one.1=c", "x.two.0=c"])
+        #expect(assignment.replicas(on: "c").map(\.description) == ["x.one.1", "x.two.0"])
+        #expect(assignment.count == app.replicaIDs.count)
     }
 
     @Test func errorsListServiceConstraintsAndNodes() {
@@ -136,7 +136,7 @@ import Testing
         guard let second = try? Placement.assign(app, to: survivors, keeping: first) else { return }
         let left = Set(survivors.map(\.id)).intersection(candidates)
         for assignment in [first, second] {
-            #expect(Set(assignment.entries.map(\.slot)) == Set(app.slots))
+            #expect(Set(assignment.entries.map(\.slot)) == Set(app.replicaIDs))
             let allowed = assignment == first ? candidates : left
             #expect(assignment.entries.allSatisfy { allowed.contains($0.node) })
         }

@@ -32,12 +32,12 @@ let capacity = NodeCapacity(platform: "linux/amd64", cpuMillis: 4000, memory: 8 
 let input = PlacementInput(
     nodes: [Node(id: "ctr-00", capacity: capacity), Node(id: "ctr-01", capacity: capacity)],
     unavailable: [Node(id: "ctr-02")],
-    load: ["ctr-00": NodeLoad(slots: 12, cpuMillis: 1500, memory: 7 << 30)],
+    load: ["ctr-00": NodeLoad(replicas: 12, cpuMillis: 1500, memory: 7 << 30)],
     platforms: [valid.services[0].image: ["linux/amd64", "linux/arm64"]]
 )
 do {
     let assignment = try Placement.assign(valid, to: input)
-    print("ctr-01 runs \(assignment.slots(on: "ctr-01").count) replicas")
+    print("ctr-01 runs \(assignment.replicas(on: "ctr-01").count) replicas")
 } catch {
     for error in error.errors { print(error) }
 }

@@ -43,7 +43,7 @@ do {
     // snippet: place
     let app = try AppFile.parse(contents(of: path))
     let before = try Placement.assign(app, to: nodes)
-    for (replica, node) in before.entries {
+    for (replica, node) in before {
         print("\(replica) runs on \(node)")
     }
     // snippet: end
@@ -56,7 +56,7 @@ do {
 
     let plan = PlacementPlan(from: PlacedApp(app, on: before), to: PlacedApp(scaled, on: after))
     for step in plan.steps {
-        print("\(step.node): \(step.action) \(step.slot)")
+        print("\(step.node): \(step.action) \(step.replica)")
     }
     // snippet: end
 } catch let errors as AppFileErrors {

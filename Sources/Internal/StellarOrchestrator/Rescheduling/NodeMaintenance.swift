@@ -86,7 +86,7 @@ package struct NodeMaintenance: Sendable {
         // Include replicas that are being drained from `node`, even if their container there has already stopped. A move
         // is complete only when the replica is ready on its new node.
         let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
-        let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
+        let ids = Set(desired.ids(on: node) + desired.assignment.replicas(on: node)).union(leaving).sorted()
         guard !ids.isEmpty else { return [] }
         let input = await context.scheduler.input(moving: desired.app.name, nodes: nodes)
         let placed = desired.placed
@@ -207,7 +207,7 @@ extension DesiredApp {
         func cost(_ state: DesiredApp) -> (Int, Int, Int) {
             let nodes = slots.compactMap { state.assignment[$0.id] }
             let needed = Set(state.singleServices.flatMap { state.nodes(of: $0.name) })
-            let loads = nodes.map { state.assignment.slots(on: $0).count + (input.load?[$0]?.slots ?? 0) }
+            let loads = nodes.map { state.assignment.replicas(on: $0).count + (input.load?[$0]?.replicas ?? 0) }
             return (needed.count, nodes.count(where: outside.contains), loads.reduce(0, +))
         }
         guard cost(trial) < cost(self) else { return }
@@ -239,7 +239,9 @@ extension DesiredApp {
 
     /// The load of `node` as (replicas of `service`, replicas of all apps), with `extra` added to both counts.
     private func load(of node: String, _ service: Service, _ input: PlacementInput, adding extra: Int) -> (Int, Int) {
-        let own = assignment.slots(on: node)
-        return (own.count { $0.service == service.name } + extra, own.count + (input.load?[node]?.slots ?? 0) + extra)
+        let own = assignment.replicas(on: node)
+        return (
+            own.count { $0.service == service.name } + extra, own.count + (input.load?[node]?.replicas ?? 0) + extra
+        )
     }
 }

@@ -168,7 +168,7 @@ package struct VolumeCommands: Sendable {
         let isSingle = services.allSatisfy { $0.replicas <= 1 }
         func rank(_ node: Node) -> (Int, Int, Int, String) {
             let companions = isSingle ? desired?.singleServices(on: node.id).count ?? 0 : 0
-            return (groups.contains(node.group) ? 0 : 1, -companions, input.load?[node.id]?.slots ?? 0, node.id)
+            return (groups.contains(node.group) ? 0 : 1, -companions, input.load?[node.id]?.replicas ?? 0, node.id)
         }
         // A volume that no service uses stays in its group too.
         let best = fits.filter { requested != nil || !services.isEmpty || groups.contains($0.group) }.min {

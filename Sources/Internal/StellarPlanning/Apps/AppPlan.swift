@@ -19,7 +19,7 @@ package struct AppPlan: Sendable, Hashable {
         let plan = PlacementPlan(from: old?.placed, to: new?.placed)
         steps = plan.steps.map { step in
             Step(
-                slot: Slot(id: step.slot, service: step.service),
+                slot: Slot(id: step.replica, service: step.service),
                 node: step.node,
                 action: step.action,
                 from: step.source

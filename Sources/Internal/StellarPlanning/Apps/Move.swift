@@ -50,7 +50,7 @@ package struct Move: Sendable, Hashable, Codable {
 extension DesiredApp {
     /// The ids of the replicas that a node should run, in order.
     package func ids(on node: String) -> [ContainerID] {
-        let assigned = assignment.slots(on: node)
+        let assigned = assignment.replicas(on: node)
         guard !moves.isEmpty else { return assigned }
         let own = assigned.filter { moves[$0]?.runsOn != .neither }
         return (own + moves.filter { runs($0.key, at: node, $0.value) }.keys).sorted()

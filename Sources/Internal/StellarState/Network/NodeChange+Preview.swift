@@ -61,7 +61,7 @@ extension DesiredApp {
 
     /// The replicas of global services that a node's labels rule out. A service that suits no other node keeps its replica.
     func globalReplicas(leaving node: PortNode, for others: [PortNode]) -> [ContainerID] {
-        assignment.slots(on: node.id).filter { id in
+        assignment.replicas(on: node.id).filter { id in
             guard let service = app.service(named: id.service), service.isGlobal else { return false }
             return !allows(service, on: node) && others.contains { allows(service, on: $0) }
         }
