@@ -83,9 +83,8 @@ public struct IPv4Subnet: Sendable, Hashable, LosslessStringConvertible {
     /// - Returns: The subnets in ascending order, or `nil` if `length` is less than ``prefixLength``, is greater than
     ///   32, or would produce more than 65,536 subnets.
     public func divided(prefixLength length: Int) -> [IPv4Subnet]? {
-        let bits = length - prefixLength
-        guard length <= 32, (0...Self.maximumDivisionBits).contains(bits) else { return nil }
-        return (0..<(1 << bits)).compactMap { index in
+        guard (prefixLength...min(32, prefixLength + Self.maximumDivisionBits)).contains(length) else { return nil }
+        return (0..<(1 << (length - prefixLength))).compactMap { index in
             IPv4Subnet(
                 containing: IPv4Address(rawValue: network.rawValue | UInt32(index) << UInt32(32 - length)),
                 prefixLength: length

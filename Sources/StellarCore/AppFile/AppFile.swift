@@ -27,7 +27,13 @@ public enum AppFile {
     /// - Throws: ``AppFileErrors`` with all errors in file order, each with its path, line and column. A JSON syntax
     ///   error is reported as a single error with an empty path.
     public static func parse(_ bytes: some Sequence<UInt8>) throws(AppFileErrors) -> App {
-        try AppSpec(file: Array(bytes)).app
+        let knownSize = bytes.underestimatedCount
+        let bytes = Array(bytes.prefix(maximumSize + 1))
+        guard bytes.count <= maximumSize else {
+            let message = "the document has at least \(max(knownSize, bytes.count)) bytes; the limit is \(maximumSize)"
+            throw AppFileErrors(JSONSyntaxError(message: message, offset: 0), in: [])
+        }
+        return try AppSpec(file: bytes).app
     }
 
     /// Parses JSON text, and reports a syntax error with its line and column.

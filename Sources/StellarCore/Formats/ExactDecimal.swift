@@ -36,7 +36,7 @@ package struct ExactDecimal: Sendable, Hashable {
         if let byte = rest.first {
             let exponentText = String(decoding: rest.dropFirst(), as: UTF8.self)
             guard byte == UInt8(ascii: "e") || byte == UInt8(ascii: "E"), let exponent = Int(exponentText),
-                abs(exponent) <= Self.maximumExponent
+                exponent.magnitude <= Self.maximumExponent
             else { return nil }
             scale -= exponent
         }

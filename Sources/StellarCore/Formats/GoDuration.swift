@@ -99,9 +99,7 @@ package enum GoDuration {
 
     /// The duration in nanoseconds, clamped to 64 bits.
     package static func nanoseconds(of duration: Duration) -> Int64 {
-        let (seconds, attoseconds) = duration.components
-        let exact = Int128(seconds) * 1_000_000_000 + Int128(attoseconds / 1_000_000_000)
-        return Int64(clamping: exact)
+        Int64(clamping: duration.attoseconds / 1_000_000_000)
     }
 
     private static func decimal(_ value: UInt64, unit: UInt64) -> String {
@@ -115,4 +113,9 @@ package enum GoDuration {
         let text = String(fraction)
         return "\(value / unit)." + String(repeating: "0", count: digits - text.count) + text
     }
+}
+
+extension Duration {
+    /// The duration, limited to the range from zero to 100 years. Adding it to a clock's instant does not overflow.
+    var clampedToCentury: Duration { min(max(self, .zero), .seconds(100 * 365 * 86_400)) }
 }

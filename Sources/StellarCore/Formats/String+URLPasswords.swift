@@ -9,6 +9,8 @@ extension String {
         while let separator = rest.firstRange(of: "://".utf8) {
             result += rest[..<separator.upperBound]
             rest = rest[separator.upperBound...]
+            // Check for a colon first. Searching to the end of every URL without one would take quadratic time.
+            guard rest.first(where: ":/".utf8.contains) == UInt8(ascii: ":") else { continue }
             let url = rest.prefix { $0 > 0x20 && $0 != UInt8(ascii: "\"") }
             guard let at = url.lastIndex(of: UInt8(ascii: "@")) else {
                 result += url

@@ -51,11 +51,11 @@ public struct NodeLoad: Sendable, Hashable {
         self.memory = memory
     }
 
-    /// Adds one replica of `service` to the load. The sums saturate at `UInt64.max`.
+    /// Adds one replica of `service` to the load. The sums stop at the maximum of their type.
     ///
     /// A job reserves nothing, because it is usually not running.
     public mutating func add(_ service: Service) {
-        replicas += 1
+        replicas = replicas.addingClamped(1)
         guard service.job == nil else { return }
         cpuMillis = cpuMillis.addingClamped(service.reservations.cpuMillis ?? 0)
         memory = memory.addingClamped(service.reservations.memory ?? 0)
@@ -76,9 +76,9 @@ public struct NodeLoad: Sendable, Hashable {
     }
 }
 
-extension UInt64 {
-    /// Adds `other`, saturating at `UInt64.max`.
-    fileprivate func addingClamped(_ other: UInt64) -> UInt64 {
+extension FixedWidthInteger {
+    /// Adds a number that is not negative, saturating at the type's maximum.
+    func addingClamped(_ other: Self) -> Self {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }

@@ -64,6 +64,7 @@ extension Assignment: Codable {
     /// Encodes the assignment as a dictionary of replica IDs to node IDs.
     public func encode(to encoder: any Encoder) throws {
         var container = encoder.singleValueContainer()
-        try container.encode(Dictionary(uniqueKeysWithValues: nodes.map { ($0.key.description, $0.value) }))
+        // Two IDs have the same text if their names are invalid and contain dots.
+        try container.encode(Dictionary(entries.map { ($0.slot.description, $0.node) }) { first, _ in first })
     }
 }

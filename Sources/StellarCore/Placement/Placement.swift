@@ -89,7 +89,14 @@ public enum Placement {
         to input: PlacementInput,
         keeping previous: Assignment = Assignment()
     ) throws(PlacementErrors) -> Assignment {
-        try assign(app, to: input, keeping: previous, replicas: [:])
+        var total = 0
+        for service in app.services where !service.isGlobal {
+            total = total.addingClamped(max(0, service.replicas))
+            guard total <= AppFile.maximumReplicas else {
+                throw PlacementErrors([PlacementError(app: app.name, tooManyReplicasOf: service)])
+            }
+        }
+        return try assign(app, to: input, keeping: previous, replicas: [:])
     }
 
     /// Places an app, using the given replica numbers for the services that are listed in `replicas`.
@@ -124,7 +131,8 @@ public enum Placement {
                 if !service.hasDataOnNodes { known.sort { (companions($1), $0) < (companions($0), $1) } }
             }
             let returning = placing.replicasWithVolumes.filter { !known.contains($0) }
-            let numbers = replicas[service.name] ?? numbers(service.replicas, keeping: known + returning)
+            let numbers =
+                replicas[service.name] ?? numbers(service.isGlobal ? 0 : service.replicas, keeping: known + returning)
             let slots = (service.isGlobal ? known : numbers).map {
                 ContainerID(app: app.name, service: service.name, replica: $0)
             }

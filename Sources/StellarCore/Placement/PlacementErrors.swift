@@ -17,6 +17,8 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         case volumesElsewhere(ContainerID)
         /// No available, eligible node has all the host paths that the service needs.
         case hostPathsElsewhere
+        /// With this service, the app has more than ``AppFile/maximumReplicas`` replicas.
+        case tooManyReplicas
     }
 
     /// The app's name.
@@ -56,6 +58,15 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             description =
                 start + "placement_preference needs a node that " + needs.joined(separator: " or ") + "; \(available)"
         }
+    }
+
+    /// Creates an error for the service that takes its app over the limit on replicas.
+    init(app: String, tooManyReplicasOf service: Service) {
+        self.app = app
+        self.service = service.name
+        reason = .tooManyReplicas
+        description =
+            "cannot place service \(app).\(service.name): the app has more than \(AppFile.maximumReplicas) replicas in total"
     }
 
     /// Creates an error for a service whose image supports none of the nodes' platforms.

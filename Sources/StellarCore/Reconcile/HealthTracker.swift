@@ -12,7 +12,7 @@
 /// ``pause`` before the next one.
 ///
 /// The startup deadline does not depend on how often probes run. More frequent probes detect a healthy replica sooner,
-/// but do not shorten the time that it has to start.
+/// but do not shorten the time that it has to start. That time is at most 100 years.
 ///
 /// The implicit readiness check has no deadline. It is unhealthy only while the process keeps listening on the wrong
 /// address.
@@ -41,7 +41,8 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
         self.check = check
         self.health = health
         self.start = start
-        deadline = start.advanced(by: check.startPeriod + check.interval * check.retries)
+        let retryTime = check.interval.clampedToCentury * Int32(clamping: check.retries)
+        deadline = start.advanced(by: (check.startPeriod.clampedToCentury + retryTime).clampedToCentury)
     }
 
     /// The time to wait before the next probe.

@@ -4,7 +4,7 @@
 ///
 /// The delay starts at ``RestartPolicy/delay`` and doubles with each restart, up to ``RestartPolicy/maxDelay``. A
 /// stable run resets it. A run is stable if it lasts at least ``stableRun`` and at least as long as the preceding
-/// delay.
+/// delay. Delays are limited to the range from zero to 100 years.
 public struct RestartTracker<Moment: InstantProtocol>: Sendable where Moment.Duration == Duration {
     /// The way in which a process exited.
     public struct Exit: Sendable, Hashable {
@@ -94,21 +94,22 @@ public struct RestartTracker<Moment: InstantProtocol>: Sendable where Moment.Dur
         case .always, .onFailure: break
         }
         if let limit = policy.maxRetries, restartsInARow >= limit { return .leave(.tooManyRestarts(restartsInARow)) }
-        restartsInARow += 1
-        restarts += 1
+        restartsInARow = restartsInARow.addingClamped(1)
+        restarts = restarts.addingClamped(1)
         return .restart(at: now.advanced(by: delay))
     }
 
     /// The delay before the most recent restart, or zero if there has been none.
     private var delay: Duration {
         guard restartsInARow > 0 else { return .zero }
-        var delay = max(policy.delay, .zero)
+        let maxDelay = policy.maxDelay.clampedToCentury
+        var delay = policy.delay.clampedToCentury
         var doublings = restartsInARow - 1
-        while doublings > 0, delay > .zero, delay < policy.maxDelay {
+        while doublings > 0, delay > .zero, delay < maxDelay {
             delay += delay
             doublings -= 1
         }
-        return min(delay, policy.maxDelay)
+        return min(delay, maxDelay)
     }
 
     /// Resets the backoff, so that the next delay is ``RestartPolicy/delay``. Call this when a user requests a restart.
