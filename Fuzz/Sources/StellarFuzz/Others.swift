@@ -6,7 +6,9 @@ import FoundationEssentials
 @testable import StellarSystem
 
 @Sendable func fuzzAppFile(_ input: [UInt8]) {
+    _ = try? JSONDecoder().decode(App.self, from: Data(input))
     guard let app = try? AppFile.parse(input) else { return }
+    require((try? JSONDecoder().decode(App.self, from: JSONEncoder().encode(app))) == app, "an app survives Codable")
     let written = AppFile.encode(app)
     guard let again = try? AppFile.parse(written) else { return require(false, "a written app file can be parsed") }
     require(AppFile.encode(again) == written, "an app file is written in one form")

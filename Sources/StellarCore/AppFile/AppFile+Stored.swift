@@ -52,38 +52,3 @@ extension JSONNode {
         }
     }
 }
-
-extension App: Codable {
-    /// Decodes an app from the string that ``encode(to:)`` wrote.
-    ///
-    /// This is meant for stored apps, and does not validate them. Use `AppFile.parse` for user input.
-    ///
-    /// - Throws: An error if the app has an unknown field or a malformed value, because ignoring a setting can be
-    ///   unsafe.
-    public init(from decoder: any Decoder) throws {
-        self = try AppFile.decodeStored(JSONNode(stringIn: decoder))
-    }
-
-    /// Encodes the app as one string, which holds its app file without white space.
-    public func encode(to encoder: any Encoder) throws {
-        try AppFile.node(of: self).text(indented: false).encode(to: encoder)
-    }
-}
-
-extension Service: Codable {
-    /// Decodes a stored service, by the same rules as ``App/init(from:)``.
-    public init(from decoder: any Decoder) throws {
-        self = try AppFile.decodeStoredService(JSONNode(stringIn: decoder))
-    }
-
-    /// Encodes the service as one string, which holds its part of an app file without white space.
-    public func encode(to encoder: any Encoder) throws {
-        try AppFile.node(of: self).text(indented: false).encode(to: encoder)
-    }
-}
-
-extension JSONNode {
-    fileprivate init(stringIn decoder: any Decoder) throws {
-        self = try JSONReader.read(Array(String(from: decoder).utf8), maximumSize: AppFile.maximumSize)
-    }
-}

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarCore
 
 /// A value that is stored as JSON.
 package protocol StoredValue: Codable, Sendable, Hashable {}
@@ -21,10 +22,13 @@ package enum StoredJSON {
     package static func encode(_ value: some Encodable) -> [UInt8] {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        encoder.userInfo = AppFile.embeddedAsText
         return Array((try? encoder.encode(value)) ?? Data())
     }
 
     package static func decode<Value: Decodable>(_ bytes: [UInt8]) throws -> Value {
-        try JSONDecoder().decode(Value.self, from: Data(bytes))
+        let decoder = JSONDecoder()
+        decoder.userInfo = AppFile.embeddedAsText
+        return try decoder.decode(Value.self, from: Data(bytes))
     }
 }
