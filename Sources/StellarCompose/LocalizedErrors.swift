@@ -1,19 +1,26 @@
-public import StellarCore
 public import StellarPlatform
 
-// These are here because StellarCore does not link Foundation.
+// On other systems, StellarCore has these conformances itself.
+#if !canImport(FoundationEssentials)
+public import StellarCore
 
-extension StellarError: LocalizedError {
-    /// The same text as `description`.
-    public var errorDescription: String? { description }
-}
-
-extension AppFileErrors: LocalizedError {
-    /// The same text as `description`.
-    public var errorDescription: String? { description }
-}
+extension AppFileError: LocalizedError {}
+extension AppFileErrors: LocalizedError {}
+extension CronSchedule.ParseError: LocalizedError {}
+extension ImageReference.ParseError: LocalizedError {}
+extension IPv4Subnet.ParseError: LocalizedError {}
+extension PlacementError: LocalizedError {}
+extension PlacementErrors: LocalizedError {}
+extension RecordError: LocalizedError {}
+extension StellarError: LocalizedError {}
+#endif
 
 extension ComposeError: LocalizedError {
-    /// The same text as `description`.
+    /// The same text as ``description``.
+    public var errorDescription: String? { description }
+}
+
+extension Diagnostic: LocalizedError {
+    /// The same text as ``description``.
     public var errorDescription: String? { description }
 }
