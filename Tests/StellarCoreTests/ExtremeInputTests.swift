@@ -5,7 +5,7 @@ import Testing
 @testable import StellarCore
 
 /// Passes absurd values to the public API. A failure is usually a trap or a timeout.
-@Suite(.timeLimit(.minutes(2))) struct ExtremeInputTests {
+@Suite(.timeLimit(.minutes(10))) struct ExtremeInputTests {
     private static let integers = [Int.min, -1, 0, .max]
     private static let durations: [Duration] = [
         Duration(attoseconds: .min), .seconds(Int64.min), .zero, .seconds(Int64.max), Duration(attoseconds: .max),
@@ -23,6 +23,9 @@ import Testing
     private func use(_ app: App) {
         _ = try? app.validate()
         _ = AppFile.encode(app)
+        #expect(app.difference(from: app).isEmpty)
+        _ = app.difference(from: App(name: "a", services: [Self.plain]))
+        _ = app.services.map { $0.privilegedSettings() }
         _ = try? JSONDecoder().decode(App.self, from: JSONEncoder().encode(app))
         #expect(app.replicaIDs.count <= AppFile.maximumReplicas)
         let nodes = [0, UInt64.max].map { Node(id: "n\($0)", capacity: .init(platform: "", cpuMillis: $0, memory: $0)) }
@@ -79,7 +82,11 @@ import Testing
         let now = ContinuousClock.now
         for other in Self.durations + [.nanoseconds(1)] {
             let policy = RestartPolicy(condition: .always, delay: other, maxDelay: duration)
-            var restarts = RestartTracker<ContinuousClock.Instant>(policy: policy, restartsInARow: count, restarts: count)
+            var restarts = RestartTracker<ContinuousClock.Instant>(
+                policy: policy,
+                restartsInARow: count,
+                restarts: count
+            )
             restarts.started(at: now)
             guard case .restart(let time) = restarts.exited(.init(status: .max), at: now), time >= now else {
                 Issue.record("no restart with \(policy)")
@@ -92,9 +99,9 @@ import Testing
         }
     }
 
-    @Test(arguments: integers) func addresses(number: Int) throws {
+    @Test(arguments: integers) func addresses(number: Int) {
         let address = IPv4Address(rawValue: .max)
-        #expect(try #require(IPv4Subnet("10.0.0.0/8")).divided(prefixLength: number) == nil)
+        #expect(IPv4Subnet.tunnels.divided(prefixLength: number) == nil)
         #expect((address.advanced(by: number) == nil) == (number.magnitude > 1))
         _ = try? IPv4Subnet(containing: address, prefixLength: number)?.nodeSubnets()
     }

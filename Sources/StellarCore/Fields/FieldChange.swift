@@ -1,13 +1,32 @@
 /// One setting that differs between two versions of an app or a service.
-package struct FieldChange: Sendable, Hashable {
-    /// Stands for a value that the field table marks as secret.
-    package static let mask = "(secret)"
+public struct FieldChange: Sendable, Hashable {
+    /// The text `(secret)`, which stands for a value that can be secret, such as that of an environment variable.
+    public static let mask = "(secret)"
 
     /// The path in the app file, such as `resources.memory`, `endpoints[0].port` or `process.env.PATH`.
-    package var field: String
-    /// JSON text or ``mask``; nil if the file does not set the field.
-    package var old: String?
-    package var new: String?
+    public var field: String
+    /// The earlier value as JSON text, such as `8080` or `"30s"`, or ``mask``. It is `nil` if the field had its default.
+    public var old: String?
+    /// The later value, in the same form as ``old``.
+    public var new: String?
+}
+
+/// The differences between two versions of an app. Create one with ``App/difference(from:)``.
+public struct AppDifference: Sendable, Hashable {
+    /// The sorted names of the services that only the later version has.
+    public let addedServices: [String]
+    /// The sorted names of the services that only the earlier version has.
+    public let removedServices: [String]
+    /// The changes to each service that both versions have, by service name and sorted by field. An unchanged service has
+    /// no entry.
+    public let changedServices: [String: [FieldChange]]
+    /// The changes to the app's own name, labels and secrets, sorted by field.
+    public let changedFields: [FieldChange]
+
+    /// Whether the two versions have the same settings.
+    public var isEmpty: Bool {
+        addedServices.isEmpty && removedServices.isEmpty && changedServices.isEmpty && changedFields.isEmpty
+    }
 }
 
 extension Service {
@@ -20,6 +39,22 @@ extension Service {
 }
 
 extension App {
+    /// Returns the differences from an earlier version of the app, with the fields and masks that `sctl deploy --dry-run` uses.
+    ///
+    /// The order of services and of environment variables is ignored. Image names are compared as text, so call
+    /// ``validated()`` first on an app that you built in code. To find the replicas that a change recreates, use
+    /// ``PlacementPlan``.
+    public func difference(from earlier: App) -> AppDifference {
+        let old = Dictionary(earlier.services.map { ($0.name, $0) }) { first, _ in first }
+        let new = Dictionary(services.map { ($0.name, $0) }) { first, _ in first }
+        return AppDifference(
+            addedServices: new.keys.filter { old[$0] == nil }.sorted(),
+            removedServices: old.keys.filter { new[$0] == nil }.sorted(),
+            changedServices: new.compactMapValues { old[$0.name].map($0.fieldChanges(since:))?.nonEmpty },
+            changedFields: fieldChanges(since: earlier)
+        )
+    }
+
     /// The settings of the app itself that differ from an earlier version. Services are not compared.
     package func fieldChanges(since earlier: App) -> [FieldChange] {
         let old = AppFile.node(of: earlier, services: [])

@@ -104,12 +104,30 @@ struct ServiceField: Sendable {
     }
 }
 
+/// A setting that can give a service control of its node. Only the admin role can deploy it.
+public struct PrivilegedSetting: Sendable, Hashable, CustomStringConvertible {
+    /// The service's field in the app file, such as `mounts` or `privileged`.
+    public let field: String
+    /// A phrase for users, such as `the host network`. It contains no secret values.
+    public let description: String
+}
+
 extension Service {
-    /// Describes each setting that can give control of a node, and therefore needs the admin role.
+    /// Returns the settings that can give the service control of its node, in the order of the app file's fields.
     ///
-    /// - Parameter allowedMounts: the host directories that the deploy role may mount.
+    /// A cluster also requires the admin role to publish the port of its HTTP API, which this cannot know.
+    ///
+    /// - Parameter allowedMounts: The absolute paths of the host directories that the deploy role may mount, as in the
+    ///   nodes' `AllowedMounts` setting. Their subdirectories are not allowed.
+    public func privilegedSettings(allowedMounts: [String] = []) -> [PrivilegedSetting] {
+        ServiceField.all.flatMap { field in
+            field.privileges(self, allowedMounts).map { PrivilegedSetting(field: field.name, description: $0) }
+        }
+    }
+
+    /// The descriptions of the ``privilegedSettings(allowedMounts:)``.
     package func privileges(allowedMounts: [String]) -> [String] {
-        ServiceField.all.flatMap { $0.privileges(self, allowedMounts) }
+        privilegedSettings(allowedMounts: allowedMounts).map(\.description)
     }
 
     /// The service without its secrets, such as environment variables and passwords.

@@ -74,12 +74,17 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
         return fields
     }
 
-    /// The first run strictly after `time`, in seconds since 1970; nil if there is none before the year 10000.
+    /// Returns the time of the next run.
     ///
     /// Clock changes are handled as in Debian's cron(8). A schedule whose minute or hour starts with `*` runs whenever the
     /// clock shows a matching time. Any other schedule has fixed times: a time that is skipped runs right after the jump,
     /// and a time that repeats runs only the first time.
-    package func next(after time: Int64, in zone: TimeZoneRules) -> Int64? {
+    ///
+    /// - Parameters:
+    ///   - time: A time in seconds since 1970. The result is strictly later.
+    ///   - zone: The rules of the job's ``JobPolicy/timeZone``, or ``TimeZoneRules/utc`` if it has none.
+    /// - Returns: Seconds since 1970, or `nil` if the schedule is `@addresses` or has no run before the year 10000.
+    public func next(after time: Int64, in zone: TimeZoneRules) -> Int64? {
         let supported = CivilDate.supportedTimes
         guard !followsAddresses, time < supported.upperBound else { return nil }
         let time = max(time, supported.lowerBound)

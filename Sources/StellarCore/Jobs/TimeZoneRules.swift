@@ -1,14 +1,16 @@
 /// A time zone's offset from UTC at any time, read from a TZif file (RFC 8536).
 ///
-/// Times are seconds since 1970. Offsets are seconds east of UTC.
-package struct TimeZoneRules: Sendable {
+/// Pass it to ``CronSchedule/next(after:in:)``.
+public struct TimeZoneRules: Sendable {
+    /// Times are seconds since 1970. Offsets are seconds east of UTC.
     struct Transition {
         var time: Int64
         /// The offset from ``time`` on.
         var offset: Int64
     }
 
-    package static let utc = TimeZoneRules()
+    /// Coordinated Universal Time, which needs no file.
+    public static let utc = TimeZoneRules()
     /// The size limit of a TZif file. The largest in the IANA database has about 4 KiB.
     package static let maximumFileBytes = 64 << 10
     /// The offsets that RFC 8536, section 3.2, recommends.
@@ -34,8 +36,10 @@ package struct TimeZoneRules: Sendable {
         }
     }
 
-    /// Parses a TZif file of version 2 or later. Returns nil if the file is invalid, or if it counts leap seconds.
-    package init?(tzif: [UInt8]) {
+    /// Parses a TZif file of version 2 or later, such as the content of `/usr/share/zoneinfo/Europe/Berlin`.
+    ///
+    /// Returns `nil` if the file is invalid, is larger than 64 KiB, or counts leap seconds.
+    public init?(tzif: [UInt8]) {
         var input = tzif[...]
         // The file starts with a version 1 block, which has the same data with 32-bit times.
         guard tzif.count <= Self.maximumFileBytes, Block(from: &input, timeSize: 4) != nil,
