@@ -114,6 +114,35 @@ public struct ComposeProject: Sendable {
         try self.init(documents[0])
     }
 
+    /// Loads an app file or a compose file, in YAML or JSON, as `sctl deploy -f` does. This blocks while it reads the files.
+    ///
+    /// - Parameters:
+    ///   - file: The file's path, absolute or relative to the current directory. Paths in the file start at its directory.
+    ///   - options: The profiles and variables to use. Its ``Options/files`` are merged after a compose file.
+    /// - Throws: ``ComposeError`` if a file is unreadable or invalid, or uses a feature that Stellar does not support.
+    public init(file: String, options: Options = Options()) throws(ComposeError) {
+        var options = options
+        options.files.insert(file == "-" ? "./-" : file, at: 0)
+        try self.init(options: options)
+    }
+
+    /// Loads an app file or a compose file, in YAML or JSON, from memory, as `sctl deploy -f -` does.
+    ///
+    /// Diagnostics call the file `stdin`. This blocks while it reads `.env` and the files that the text refers to.
+    ///
+    /// - Parameters:
+    ///   - contents: UTF-8 text of at most `AppFile.maximumSize` bytes. A compose file has a lower limit.
+    ///   - directory: The directory that paths in the text start at. The text can read any file in it or in its Git
+    ///     repository, so pass an empty directory if you do not trust the text.
+    ///   - options: The name, profiles and variables to use. Its ``Options/files`` are merged after a compose file.
+    /// - Throws: ``ComposeError`` if a file is unreadable or invalid, or uses a feature that Stellar does not support.
+    public init(contents: [UInt8], directory: String = ".", options: Options = Options()) throws(ComposeError) {
+        var options = options
+        options.files.insert("-", at: 0)
+        options.standardInput = contents
+        try self.init(directory: directory, options: options)
+    }
+
     /// Validates a document, and reads its files and secrets.
     package init(_ document: AppDocument) throws(ComposeError) {
         var resolved = document

@@ -20,11 +20,22 @@ import Testing
         }
         let difference = new.difference(from: old)
         #expect(difference.addedServices == ["new"] && difference.removedServices == ["old"] && !difference.isEmpty)
-        #expect(difference.changedServices.mapValues(lines) == ["web": ["process.env.A (secret) (secret)", "replicas - 2"]])
+        #expect(
+            difference.changedServices.mapValues(lines) == ["web": ["process.env.A (secret) (secret)", "replicas - 2"]]
+        )
         #expect(lines(difference.changedFields) == [#"labels.team - "x""#])
         var reordered = new
         reordered.services.reverse()
         #expect(reordered.difference(from: new).isEmpty)
+    }
+
+    @Test(arguments: ["name: a", "# shop\nname: a", "---\nname: a", "\u{FEFF}\n\"name\": a", "%YAML 1.2"])
+    func yamlGetsAnErrorThatNamesTheLoader(text: String) {
+        let errors = #expect(throws: AppFileErrors.self) { try AppFile.parse(text) }
+        #expect(errors?.description.contains("ComposeProject(file:)") == true)
+        #expect(
+            #expect(throws: AppFileErrors.self) { try AppFile.parse("{" + text) }?.description.contains("YAML") == false
+        )
     }
 
     @Test func privilegedSettingsNameTheirFields() {

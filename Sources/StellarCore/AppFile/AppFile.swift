@@ -1,4 +1,6 @@
-/// Parses and writes app files, the JSON format that `sctl deploy -f` accepts.
+/// Parses and writes app files in JSON.
+///
+/// To load YAML or a compose file, use `ComposeProject(file:)` or `ComposeProject(contents:)` from `StellarCompose`.
 ///
 /// `Docs/Reference/AppFile.md` describes every field. ``App/validate()`` and the daemon's API apply the same rules as
 /// the parser, and report the same paths and messages.
@@ -33,7 +35,18 @@ public enum AppFile {
             let message = "the document has at least \(max(knownSize, bytes.count)) bytes; the limit is \(maximumSize)"
             throw AppFileErrors(JSONSyntaxError(message: message, offset: 0), in: [])
         }
-        return try AppSpec(file: bytes).app
+        let parsed: JSONNode
+        do {
+            parsed = try JSONReader.read(bytes, maximumSize: maximumSize)
+        } catch {
+            var error = error
+            if let first = bytes.first(where: { !"\u{FEFF} \t\r\n".utf8.contains($0) }), !"{[".utf8.contains(first) {
+                error.message +=
+                    ". To load YAML, use ComposeProject(file:) or ComposeProject(contents:) from StellarCompose"
+            }
+            throw AppFileErrors(error, in: bytes)
+        }
+        return try AppSpec(file: bytes, parsed: parsed).app
     }
 
     /// Parses JSON text, and reports a syntax error with its line and column.
