@@ -75,7 +75,9 @@ package struct AppDocument: Sendable {
                 )
             }
             let isNamedCompose = path.split(separator: "/").last?.contains("compose") == true
-            if documents.isEmpty, (try? document.get().isCompose) ?? isNamedCompose { break }
+            let isCompose =
+                (try? Self.isCompose(document.get().root)) ?? (isNamedCompose || Self.isComposeStream(bytes))
+            if documents.isEmpty, isCompose { break }
             documents.append(try document.get())
         }
         guard documents.isEmpty else {
@@ -148,8 +150,19 @@ package struct AppDocument: Sendable {
         }
     }
 
-    /// Whether the document is a compose file, whose services are a mapping instead of a list.
-    private var isCompose: Bool {
+    /// Recognizes a compose file that uses YAML which an app file may not: several documents, or tags such as `!reset`.
+    private static func isComposeStream(_ bytes: [UInt8]) -> Bool {
+        let stream = try? YAMLReader.readStream(
+            bytes,
+            maximumSize: LoadContext.maximumFileSize,
+            allowedTags: LoadContext.allowedTags,
+            firstOffset: 0
+        )
+        return stream?.documents.contains(where: isCompose) ?? false
+    }
+
+    /// Whether a document is a compose file, whose services are a mapping instead of a list.
+    private static func isCompose(_ root: JSONNode) -> Bool {
         guard case .object(let members) = root.value else { return false }
         return members.contains { member in
             if case .object = member.node.value {

@@ -20,7 +20,7 @@ final class LoadContext {
     /// The limit in bytes for all that is read, substituted or copied, so that a small project cannot exhaust memory.
     static let maximumProjectSize = 32 << 20
     private static let maximumDiagnostics = 200
-    private static let allowedTags = Set(
+    static let allowedTags = Set(
         ["!reset", "!override"]
             + ["merge", "map", "seq", "int", "float", "bool", "null"].map { "tag:yaml.org,2002:" + $0 }
     )
