@@ -1,5 +1,5 @@
 import FoundationEssentials
-public import NIOCore
+import NIOCore
 import StellarCore
 import StellarRPC
 import StellarSystem
@@ -48,19 +48,19 @@ public struct RunningCommand: Sendable {
     let error: CommandOutputReader?
 
     /// The next bytes of standard output; nil at its end.
-    public func nextOutput() async throws -> ByteBuffer? { try await output.next() }
+    public func nextOutput() async throws -> [UInt8]? { try await output.next().map(Array.init(buffer:)) }
 
     /// The next bytes of standard error; nil at its end.
-    public func nextError() async throws -> ByteBuffer? { try await error?.next() }
+    public func nextError() async throws -> [UInt8]? { try await error?.next().map(Array.init(buffer:)) }
 
     /// Writes to standard input, and waits while the pipe is full. Does nothing unless ``ContainerCommand/hasInput`` is set.
     ///
     /// A full pipe does not drain after the command exits, so cancel a large write once ``status()`` returns.
     ///
     /// - Throws: `StellarError` (`failedPrecondition` if the input is closed).
-    public func write(_ bytes: ByteBuffer) async throws {
+    public func write(_ bytes: [UInt8]) async throws {
         do {
-            try await input?.write(bytes)
+            try await input?.write(ByteBuffer(bytes: bytes))
         } catch {
             try Task.checkCancellation()
             throw StellarError(.failedPrecondition, "cannot write to the command's input: \(error)")

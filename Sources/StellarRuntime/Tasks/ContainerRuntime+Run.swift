@@ -1,4 +1,4 @@
-public import NIOCore
+import NIOCore
 import StellarCore
 import StellarSystem
 
@@ -15,10 +15,10 @@ public struct ContainerOutput: Sendable, Hashable {
     /// The stream that the process wrote to. The order between the two streams is not preserved.
     public var stream: Stream
     /// The bytes that the process wrote.
-    public var bytes: ByteBuffer
+    public var bytes: [UInt8]
 
     /// The bytes as UTF-8, with invalid sequences replaced.
-    public var text: String { String(buffer: bytes) }
+    public var text: String { String(decoding: bytes, as: UTF8.self) }
 }
 
 extension ContainerRuntime {
@@ -100,7 +100,7 @@ extension ContainerRuntime {
     ) async throws {
         @Sendable func next(_ stream: ContainerOutput.Stream) async throws -> ContainerOutput? {
             try await (stream == .standardOutput ? output : error)?.next().map {
-                ContainerOutput(stream: stream, bytes: $0)
+                ContainerOutput(stream: stream, bytes: Array(buffer: $0))
             }
         }
         try await withThrowingTaskGroup(of: ContainerOutput?.self) { group in

@@ -1,4 +1,3 @@
-import NIOCore
 import StellarCore
 import StellarRuntime
 import StellarTestKit
@@ -74,7 +73,7 @@ struct RuntimePublicAPITests {
             let runtime = shop.runtime
             var sizes: [ContainerOutput.Stream: Int] = [:]
             let status = try await runtime.run(container("head -c 3000000 /dev/zero; echo no >&2; exit 7")) {
-                sizes[$0.stream, default: 0] += $0.bytes.readableBytes
+                sizes[$0.stream, default: 0] += $0.bytes.count
             }
             #expect(status.code == 7)
             #expect(sizes == [.standardOutput: 3_000_000, .standardError: 3])

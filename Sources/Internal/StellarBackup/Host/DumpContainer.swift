@@ -40,9 +40,9 @@ struct DumpContainer: DumpTarget {
     func dump(_ arguments: [String], stallLimit: Duration, to sink: @escaping BackupRepository.Sink) async throws {
         let bytes = Atomic(0)
         try await run(ContainerCommand(Self.strict(arguments, refusesUncheckedPipes: true)), named: "dump") { command in
-            while let buffer = try await command.nextOutput() {
-                bytes.add(buffer.readableBytes, ordering: .relaxed)
-                try await sink(buffer)
+            while let chunk = try await command.nextOutput() {
+                bytes.add(chunk.count, ordering: .relaxed)
+                try await sink(ByteBuffer(bytes: chunk))
             }
         } meanwhile: { _ in
             var seen: Int
@@ -66,7 +66,7 @@ struct DumpContainer: DumpTarget {
         } meanwhile: { command in
             while let buffer = try await next() {
                 // If the command has exited, its status explains why.
-                do { try await command.write(buffer) } catch { return }
+                do { try await command.write(Array(buffer: buffer)) } catch { return }
             }
             isSent.store(true, ordering: .relaxed)
             try await command.endInput()
@@ -107,8 +107,8 @@ struct DumpContainer: DumpTarget {
 
     private func lastErrors(of command: RunningCommand) async throws -> [String] {
         var tail: [UInt8] = []
-        while let buffer = try await command.nextError() {
-            tail = (tail + buffer.readableBytesView).suffix(Self.maximumErrorBytes)
+        while let chunk = try await command.nextError() {
+            tail = (tail + chunk).suffix(Self.maximumErrorBytes)
         }
         let lines = String(decoding: tail, as: UTF8.self).withoutRemedies.split(whereSeparator: \.isNewline).suffix(3)
             .map(String.init)

@@ -1,4 +1,3 @@
-import NIOCore
 package import StellarAPI
 package import StellarAgent
 package import StellarCore
@@ -138,7 +137,7 @@ package struct ReplicaCommands: Sendable {
         var iterator = requests.makeAsyncIterator()
         while let request = try await iterator.next() {
             switch request.content {
-            case .input(let bytes): try await command.write(ByteBuffer(bytes: bytes))
+            case .input(let bytes): try await command.write(Array(bytes))
             case .end: try await command.endInput()
             case .size(let size): try await command.resize(.init(columns: size.columns, rows: size.rows))
             case .signal(let number): try await command.signal(Int32(clamping: number))
@@ -151,14 +150,14 @@ package struct ReplicaCommands: Sendable {
     private static func pass(_ command: RunningCommand, to responses: Responses, _ watch: OutputWatch) async throws {
         async let errors: Void = {
             while let bytes = try await command.nextError() {
-                try await watch.sending(bytes.readableBytes) {
-                    try await responses.send(.with { $0.error = .init(bytes.readableBytesView) })
+                try await watch.sending(bytes.count) {
+                    try await responses.send(.with { $0.error = .init(bytes) })
                 }
             }
         }()
         while let bytes = try await command.nextOutput() {
-            try await watch.sending(bytes.readableBytes) {
-                try await responses.send(.with { $0.output = .init(bytes.readableBytesView) })
+            try await watch.sending(bytes.count) {
+                try await responses.send(.with { $0.output = .init(bytes) })
             }
         }
         try await errors
