@@ -74,24 +74,12 @@ package struct ContainerCgroup: Sendable {
         }
     }
 
-    /// A container's resource usage.
-    package struct Usage: Sendable, Hashable {
-        /// CPU time since its start, in nanoseconds.
-        package var cpu: UInt64
-        /// The memory usage in bytes, excluding reclaimable page cache.
-        package var memory: UInt64
-        /// The memory limit in bytes, or nil if there is none.
-        package var memoryLimit: UInt64?
-        /// The number of processes and threads.
-        package var processes: UInt64
-    }
-
     /// Returns the current usage, or nil if the cgroup does not exist.
-    package func usage() -> Usage? {
+    package func usage() -> ContainerUsage? {
         if let stat = ProcFile.read("\(unified)/cpu.stat") {
             let held = Self.number(in: "\(unified)/memory.current") ?? 0
             let files = ProcFile.read("\(unified)/memory.stat").flatMap { Self.field("inactive_file", in: $0) } ?? 0
-            return Usage(
+            return ContainerUsage(
                 cpu: (Self.field("usage_usec", in: stat) ?? 0) &* 1000,
                 memory: held - min(files, held),
                 memoryLimit: Self.number(in: "\(unified)/memory.max"),
@@ -101,7 +89,7 @@ package struct ContainerCgroup: Sendable {
         guard let time = Self.number(in: "\(cpu)/cpuacct.usage") else { return nil }
         let held = Self.number(in: "\(memory)/memory.usage_in_bytes") ?? 0
         let files = ProcFile.read("\(memory)/memory.stat").flatMap { Self.field("total_inactive_file", in: $0) } ?? 0
-        return Usage(
+        return ContainerUsage(
             cpu: time,
             memory: held - min(files, held),
             // cgroup v1 reports "no limit" as the largest multiple of the page size.

@@ -39,13 +39,14 @@ extension ContainerRuntime {
     /// - Parameters:
     ///   - id: The container.
     ///   - log: The file that standard output and standard error are appended to, without a size limit. It is created if
-    ///     missing. The path must be absolute and must not contain `%`.
+    ///     missing. The path must be absolute and must not contain `%`. Read it with ``logs(of:follow:output:)``.
     /// - Returns: The process ID on the host.
     /// - Throws: `StellarError`: `notFound` if there is no such container, or runc's error if the command cannot be executed.
     @discardableResult
     public func start(_ id: String, log: String = "/dev/null") async throws -> UInt32 {
         try await uninterrupted {
             let pid = try await self.createTask(id, log: log)
+            try await self.rememberLog(log, of: id)
             try await self.startTask(id)
             return pid
         }

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarCore
 import StellarRuntime
 import StellarTestKit
@@ -20,6 +21,15 @@ struct RuntimeExampleProgramTests {
                     #expect(result.status == 3, "\(result)")
                     #expect(result.output.contains(" downloading "))
                     #expect(result.output.hasSuffix("pulled \(image)\nhello\nexited with status 3\n"))
+                    let background = try await ChildProcess.run(
+                        BuiltProduct.path("RunContainer"),
+                        [
+                            "--log", "\(directory)/log", containerd.address, containerd.namespace, image, "sh", "-c",
+                            "sleep 3; echo $GREETING; exit 4",
+                        ]
+                    )
+                    #expect(background.status == 4, "\(background)")
+                    #expect(background.output.hasSuffix(" of CPU time\nhello\nexited with status 4\n"), "\(background)")
                     try await expectEqual(containerd.ctr("containers", "ls", "-q"), "")
                 }
             }
@@ -88,6 +98,88 @@ struct RuntimePublicAPITests {
             await expect(.unknown) { try await runtime.run(.init(id: "job", image: shop.image, command: ["/no/such"])) }
             try await expectEmpty(runtime.containers())
             try await expectEmpty(runtime.owned().snapshots)
+        }
+    }
+
+    @Test func logsAreFollowedToTheEndAndStayReadable() async throws {
+        try await Workshop.with { shop in
+            try await TemporaryDirectory.with { directory in
+                let runtime = shop.runtime
+                func logs(follow: Bool = false) async throws -> [UInt8] {
+                    var bytes: [UInt8] = []
+                    try await runtime.logs(of: "job", follow: follow) { bytes += $0 }
+                    return bytes
+                }
+                await expect(.notFound) { try await logs() }
+                let script = "echo up >&2; until test -e /tmp/go; do sleep 0.1; done; head -c 3000000 /dev/zero"
+                try await runtime.create(container(script))
+                await expect(.failedPrecondition) { try await logs() }
+                try await runtime.start("job", log: "\(directory)/log")
+                try await runtime.start("job", log: "\(directory)/unused")
+
+                await expect(.dataLoss) {
+                    try await runtime.logs(of: "job", follow: true) { _ in throw StellarError(.dataLoss, "") }
+                }
+                let cancelled = Task {
+                    try await runtime.logs(of: "job", follow: true) { _ in withUnsafeCurrentTask { $0?.cancel() } }
+                }
+                await #expect(throws: CancellationError.self) { try await cancelled.value }
+                try await expectEqual(logs(), Array("up\n".utf8))
+
+                var count = 0
+                try await runtime.logs(of: "job", follow: true) { chunk in
+                    // The command is killed if the container exits first.
+                    if count == 0 { _ = try? await runtime.exec(ContainerCommand(["touch", "/tmp/go"]), in: "job") }
+                    count += chunk.count
+                }
+                #expect(count == 3_000_003)
+                try await expectEqual(runtime.stop("job")?.code, 0)
+                try await expectEqual(logs(follow: true).count, 3_000_003)
+                try FileManager.default.removeItem(atPath: "\(directory)/log")
+                await expect(.failedPrecondition) { try await logs() }
+            }
+        }
+    }
+
+    @Test func followingSurvivesTruncationAndEndsWithTheContainer() async throws {
+        try await Workshop.with { shop in
+            try await TemporaryDirectory.with { directory in
+                let runtime = shop.runtime
+                try await runtime.create(container("echo first line; sleep 1000"))
+                try await runtime.start("job", log: "\(directory)/log")
+                var text = ""
+                try await runtime.logs(of: "job", follow: true) { chunk in
+                    text += String(decoding: chunk, as: UTF8.self)
+                    if text == "first line\n" {
+                        try Data("new\n".utf8).write(to: URL(filePath: "\(directory)/log"))
+                    } else {
+                        try await runtime.delete("job")
+                    }
+                }
+                #expect(text == "first line\nnew\n")
+            }
+        }
+    }
+
+    @Test func usageIsReportedWhileAContainerRuns() async throws {
+        try await Workshop.with { shop in
+            let runtime = shop.runtime
+            await expect(.notFound) { try await runtime.usage(of: "job") }
+            var job = container("sleep 1000")
+            job.resources.memory = 64 << 20
+            try await runtime.create(job)
+            try await expectEqual(runtime.usage(of: "job"), nil)
+            try await runtime.start("job")
+            let first = try #require(try await runtime.usage(of: "job"))
+            #expect(first.memoryLimit == 64 << 20 && (1..<64 << 20).contains(first.memory) && first.processes >= 1)
+            _ = try await runtime.exec(
+                ContainerCommand(["sh", "-c", "head -c 50000000 /dev/zero >/dev/null"]),
+                in: "job"
+            )
+            try await expectValue(runtime.usage(of: "job")) { $0.map { $0.cpuTime > first.cpuTime } == true }
+            try await runtime.kill("job", signal: 9)
+            _ = try await runtime.wait("job")
+            try await expectEqual(runtime.usage(of: "job"), nil)
         }
     }
 

@@ -83,10 +83,10 @@ struct UnifiedCgroupFileTests {
             try write("inactive_file 1\ntotal_inactive_file 2000\n", "\(memory)/memory.stat")
             try write("9223372036854771712\n", "\(memory)/memory.limit_in_bytes")
             try write("7\n", "\(root)/pids/default/c.d.0/pids.current")
-            func usage(_ id: String) -> ContainerCgroup.Usage? {
+            func usage(_ id: String) -> ContainerUsage? {
                 ContainerCgroup(namespace: "default", id: id, root: root).usage()
             }
-            let wanted = ContainerCgroup.Usage(cpu: 1_500_000_000, memory: 3000, memoryLimit: nil, processes: 7)
+            let wanted = ContainerUsage(cpu: 1_500_000_000, memory: 3000, memoryLimit: nil, processes: 7)
             #expect(usage("a.b.0") == wanted)
             #expect(usage("c.d.0") == wanted)
             try write("4000\n", "\(unified)/memory.max")
