@@ -3,7 +3,7 @@
 N ?= 3
 
 .DEFAULT_GOAL := release
-.PHONY: help build release clean-release docker-build package dist test-vm demo demo-clean lab lab-clean test test-asan fuzz soak format lint docs reference bench bench-quick generate sim sim-report
+.PHONY: help build release clean-release docker-build package dist test-vm demo demo-clean lab lab-clean test test-asan fuzz soak format lint check-api docs reference bench bench-quick generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
@@ -29,6 +29,7 @@ help:
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
 	@echo 'make lint        checks formatting, shell scripts and project rules'
+	@echo 'make check-api   checks that the libraries are compatible with the latest release tag'
 	@echo 'make docs        builds the library documentation in .build/docs'
 	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
 	@echo 'make generate    generates Swift code from the .proto files'
@@ -112,6 +113,9 @@ lint:
 	@scripts/lint/format.sh --lint
 	@scripts/lint/tidy.sh
 	@scripts/lint/check-shell.sh
+
+check-api:
+	@scripts/lint/check-api.sh
 
 docs: build
 	@scripts/generate/docs.sh

@@ -46,6 +46,23 @@ jobs:
           chown -R tester .
           runuser -u tester -- swift test
 
+  # Compares the libraries' public API with the latest release tag. Until there is one, this builds nothing.
+  api:
+    runs-on: ubuntu-24.04
+    container: swift:6.3-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - name: Install packages
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update
+          apt-get install -y --no-install-recommends make
+          scripts/build/packages.sh build
+      - run: make check-api
+
   # The test targets need Linux, so this runs the binary instead.
   macos:
     runs-on: macos-26
