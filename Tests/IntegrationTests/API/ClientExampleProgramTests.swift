@@ -32,6 +32,25 @@ struct ClientExampleProgramTests {
         return "\(host.directory)/shop"
     }
 
+    @Test func exampleLintsAFile() async throws {
+        try await TemporaryDirectory.with { directory in
+            let files = [
+                "new.yaml": """
+                name: a
+                services:
+                  - {name: web, image: c, privileged: true}
+                  - {name: report, image: c, job: {schedule: "@daily"}}
+                """,
+                "old.yaml": "name: a\nservices:\n  - {name: web, image: c}\n",
+            ]
+            for (name, text) in files { try Data(text.utf8).write(to: URL(filePath: "\(directory)/\(name)")) }
+            let arguments = ["--lint", "\(directory)/new.yaml", "\(directory)/old.yaml"]
+            let result = try await ChildProcess.run(BuiltProduct.path("LoadCompose"), arguments)
+            #expect(result.status == 1 && result.output.hasPrefix("web.privileged needs the admin role: "), "\(result)")
+            #expect(result.output.hasSuffix("00\nadds report\nweb.privileged: default -> true\n"), "\(result)")
+        }
+    }
+
     @Test func examplesLoadAndDeployAProject() async throws {
         try await TestHost.with { host in
             func run(_ example: String, _ directory: String) async throws -> ChildProcess.Result {
