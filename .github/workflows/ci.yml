@@ -59,7 +59,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends make
+          apt-get install -y --no-install-recommends make python3
           scripts/build/packages.sh build
       - run: make check-api
 

@@ -20,5 +20,7 @@ tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*')
 allowed=scripts/lint/allowed-api-breaks.txt
 [ ! -f $allowed ] || set -- --breakage-allowlist-path "$PWD/$allowed" "$@"
 echo "check-api: comparing with $tag"
+PATH=$(swiftc -print-target-info | sed -n 's/.*"runtimeResourcePath": "\(.*\)".*/\1/p')/../../bin:$PATH
+export SWIFT_API_DIGESTER=$PWD/scripts/lint/public-api-digester.py
 # This build has other flags than the debug build, so it gets its own directory.
 swift package --scratch-path .build/api diagnose-api-breaking-changes "$tag" "$@"

@@ -32,12 +32,13 @@ cp -r scripts "$work/api"
 pushd "$work/api" > /dev/null
 printf '%s\n' '// swift-tools-version: 6.2' 'import PackageDescription' 'let package = Package(' \
     'name: "p", products: [.library(name: "Library", targets: ["Library"])], targets: [.target(name: "Library")])' > Package.swift
-printf '%s\n' 'public func shown() {}' 'package func hidden() {}' > Sources/Library/Library.swift
+printf '%s\n' 'public func shown() {}' 'package protocol Hidden {}' 'public struct Kept: Hidden { package var a = 1 }' \
+    'extension Int { package var b: Int { 1 } }' > Sources/Library/Library.swift
 git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release
 check "check-api.sh passes without a tag" scripts/lint/check-api.sh
 git tag v0.1.0
-echo 'public func added() {}' > Sources/Library/Library.swift
-check "check-api.sh reports a removed function" refused 'func shown() has been removed' scripts/lint/check-api.sh
+printf '%s\n' 'package func shown() {}' 'public struct Kept {}' 'public func added() {}' > Sources/Library/Library.swift
+check "check-api.sh reports a function that is no longer public" refused 'func shown() has been removed' scripts/lint/check-api.sh
 echo 'API breakage: func shown() has been removed' > scripts/lint/allowed-api-breaks.txt
 check "check-api.sh accepts an allowed break, and ignores package symbols" scripts/lint/check-api.sh
 popd > /dev/null
