@@ -38,6 +38,17 @@ package actor VolumeKeeper {
     private var recordedRollouts: [String: Release.ID] = [:]
     /// By the id of the trash item.
     private var trashTimer = ExpiryTimer<String>(lifetime: TrashedVolume.retention)
+    /// What the background check last saw of each app, and when it next checks all apps. Until then, it skips unchanged ones.
+    private var checked: (apps: [String: CheckInput], until: ContinuousClock.Instant)
+
+    /// The state that triggers the background check of an app.
+    private struct CheckInput: Equatable {
+        var desired: DesiredApp?
+        var catalog: VolumeCatalog
+        var published: [StoreEntry]?
+        var onDisk: Set<VolumeStatus>
+        var hasSynced: Bool
+    }
 
     package init(
         node: String,
@@ -59,6 +70,7 @@ package actor VolumeKeeper {
         self.random = random
         self.clock = clock
         startTime = clock.now
+        checked = ([:], startTime)
         controller = Controller(
             failure: "cannot update the volumes",
             interval: Reconciler.period,
@@ -241,10 +253,8 @@ package actor VolumeKeeper {
     }
 
     func publish(_ app: String, _ local: LocalVolumes) async throws {
-        let published = Dictionary(store.volumes(of: app).filter { $0.node == node }.map { ($0.id, $0.status) }) {
-            first,
-            _ in first
-        }
+        let rows = store.rows(in: Tables.volumes, under: node, prefix: app + ".")
+        let published = Dictionary(rows.map { ($0.value.volume, $0.value) }) { first, _ in first }
         let changed = Set(published.keys).union(local.statuses.keys).filter { published[$0] != local.statuses[$0] }
         try await record(
             local.ownClaims,
@@ -286,13 +296,31 @@ package actor VolumeKeeper {
 
     private func reconcile(fence: @Sendable ([VolumeID]) async throws -> Void) async throws {
         try? await confirmVolumesInUse()
-        let trash = try await disk.trashed()
-        let published = store.entries(in: Tables.volumes, under: node).compactMap { Tables.volumes.key(of: $0)?.child }
-        let apps = Set((try await disk.volumes(of: nil) + trash.map(\.status)).map(\.volume.app) + published.map(\.app))
+        if clock.now >= checked.until { checked = ([:], clock.now + Reconciler.period) }
+        controller.wake(at: checked.until)
+        let onDisk = Dictionary(
+            grouping: try await disk.trashed().map(\.status) + disk.volumes(of: nil),
+            by: \.volume.app
+        )
+        let published = Dictionary(grouping: store.entries(in: Tables.volumes)) {
+            Tables.volumes.key(of: $0)?.child.app
+        }
+        let own = store.entries(in: Tables.volumes, under: node).compactMap { Tables.volumes.key(of: $0)?.child.app }
+        let apps = Set(onDisk.keys).union(own)
         // Remember an error and throw it at the end, so that one app's failure (on a full disk, for example) does not prevent
         // the cleanup of the other apps' volumes and trash.
         var failure: (any Error)?
         for app in apps.sorted() {
+            let input = CheckInput(
+                desired: cache.current.apps[app],
+                catalog: cache.volumeCatalog(of: app),
+                published: published[app],
+                onDisk: Set(onDisk[app] ?? []),
+                hasSynced: store.hasSynced
+            )
+            // A rollout also depends on the volumes' contents.
+            if checked.apps[app] == input, input.desired?.rollout == nil { continue }
+            checked.apps[app] = nil
             do {
                 // Take the lock twice. Stopping a replica waits for its start, which needs the lock, and must not be delayed by
                 // a slow or failed cleanup.
@@ -304,6 +332,7 @@ package actor VolumeKeeper {
                     try await updateSeeds(of: app, &local)
                     try await recordUse(by: app, &local)
                 }
+                checked.apps[app] = input
             } catch {
                 failure = error
             }

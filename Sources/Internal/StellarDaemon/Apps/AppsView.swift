@@ -130,7 +130,10 @@ struct AppsSnapshot: Sendable {
     /// Returns the volume problems of each replica, with possible remedies. Running replicas are omitted, because their
     /// node's status is more current than the store.
     func volumeProblems(of desired: DesiredApp) -> [ContainerID: [String]] {
-        volumes.problemsOfReplicas(in: desired).filter { !isRunning($0.key, on: desired.assignment[$0.key] ?? "") }
+        if desired.assignment.entries.allSatisfy({ isRunning($0, on: $1) }) { return [:] }
+        return volumes.problemsOfReplicas(in: desired).filter {
+            !isRunning($0.key, on: desired.assignment[$0.key] ?? "")
+        }
     }
 
     /// Returns the API message for an app, even if its first deploy is still pulling images.

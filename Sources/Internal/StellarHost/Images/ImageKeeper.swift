@@ -19,11 +19,21 @@ package final class ImageKeeper: PullSettings {
     /// How many seconds `sctl run` may take to start the image that it has just pulled.
     private static let startDelay: Int64 = 120
 
+    /// The images that an app's stored records name.
+    private struct RecordedImages {
+        /// The records.
+        var entries: [StoreEntry]
+        var live: Set<String>
+        var history: [(image: String, time: Int64)]
+        /// See `AppHistory.resolvedImages`.
+        var resolved: Set<String>
+    }
+
     private struct State {
         /// The time at which this process first found each image unused.
         var unusedSince: [ImageReference: ContinuousClock.Instant] = [:]
-        /// The images of each history entry, so that it is decoded only once.
-        var revisions: [StoreKey: (stamp: StoreStamp, app: String, images: [String], time: Int64)] = [:]
+        /// By app, so that a deploy decodes only the records of its own app.
+        var recorded: [String: RecordedImages] = [:]
         /// The images that are being pushed, backed up or restored.
         var protected: [ImageReference] = []
         var shortDisk: DiskRoom?
@@ -88,11 +98,8 @@ package final class ImageKeeper: PullSettings {
     }
 
     package func markResolvedImages() async {
-        let names = Set(store.keys(in: Tables.history).map(\.parent)).flatMap {
-            AppHistory(of: $0, in: store).resolvedImages
-        }
         // An image that stays unmarked is looked up in its registry.
-        try? await runtime.markResolved(Set(names))
+        try? await runtime.markResolved(Set(recordedImages().values.flatMap(\.resolved)))
     }
 
     /// The images of the apps' current revisions, and of the deploys in progress.
@@ -120,31 +127,41 @@ package final class ImageKeeper: PullSettings {
     /// The images of all apps: the active ones, and those of all live releases.
     package func usage() -> ImageUsage {
         var usage = activeUsage()
-        let apps = exchange.cache.current.apps.keys
-        for spec in apps.compactMap(store.liveReleases).joined().flatMap(\.specs) { usage.add(spec) }
-        // The history also counts for an app that has a record that cannot be decoded.
-        for entry in history() { usage.add(entry.image, app: entry.app) }
+        for (app, images) in recordedImages() {
+            // The history also counts for an app that has a record that cannot be decoded.
+            for image in images.live.union(images.history.map(\.image)) { usage.add(image, app: app) }
+        }
         return usage
     }
 
-    private func history() -> [(image: String, app: String, time: Int64)] {
-        var revisions = state.withLock { $0.revisions }
-        let entries = store.entries(in: Tables.history)
-        for entry in entries where revisions[entry.key]?.stamp != entry.stamp {
-            guard let revision = Tables.history.row(entry)?.value else { continue }
-            let images = revision.release.pinned.services.flatMap(\.requiredImages)
-            revisions[entry.key] = (entry.stamp, revision.release.app.name, images, revision.time)
+    private func recordedImages() -> [String: RecordedImages] {
+        let (known, apps) = (state.withLock { $0.recorded }, exchange.cache.current.apps)
+        var recorded: [String: RecordedImages] = [:]
+        for app in Set(store.keys(in: Tables.history).map(\.parent)).union(apps.keys) {
+            let entries = store.releaseEntries(of: app)
+            if let same = known[app], same.entries == entries {
+                recorded[app] = same
+                continue
+            }
+            let history = AppHistory(of: app, in: store)
+            let specs = store.liveReleases(of: app)?.flatMap(\.specs) ?? []
+            recorded[app] = RecordedImages(
+                entries: entries,
+                live: Set(specs.flatMap(\.services).flatMap(\.requiredImages)),
+                history: history.revisions.flatMap { revision in
+                    revision.release.pinned.services.flatMap(\.requiredImages).map { ($0, revision.time) }
+                },
+                resolved: history.resolvedImages
+            )
         }
-        let keys = Set(entries.map(\.key))
-        revisions = revisions.filter { keys.contains($0.key) }
-        state.withLock { $0.revisions = revisions }
-        return revisions.values.flatMap { revision in
-            revision.images.map { (image: $0, app: revision.app, time: revision.time) }
-        }
+        state.withLock { [recorded] in $0.recorded = recorded }
+        return recorded
     }
 
     private func undeployedImages() -> [ImageReference] {
-        let deployed = Dictionary(history().map { ($0.image, $0.time) }) { max($0, $1) }
+        let deployed = Dictionary(recordedImages().values.flatMap(\.history).map { ($0.image, $0.time) }) {
+            max($0, $1)
+        }
         return ImageRetention.undeployed(store.pushedImages, deployed: deployed, now: cluster.clock.unixSeconds)
     }
 

@@ -1,6 +1,13 @@
-import StellarStore
+package import StellarStore
 
 extension StoreBackend {
+    /// The stored entries that determine the images of ``liveReleases(of:)``.
+    package func releaseEntries(of app: String) -> [StoreEntry] {
+        [Tables.apps, Tables.confirmed].compactMap { entry(app, in: $0) }
+            + entries(in: Tables.rollouts, prefix: app + "/")
+            + entries(in: Tables.history, under: app)
+    }
+
     /// The releases that an app runs or can return to; nil if one of its records cannot be decoded.
     ///
     /// Files, images, secrets and seeds are kept while one of these needs them. That includes the releases in records that

@@ -58,12 +58,13 @@ package struct HTTPAccess: Sendable, Hashable {
     /// Whether one of ``networks`` contains `network`. An IPv6 range is found only in itself and in `::/0`.
     private func allows(_ network: String) -> Bool {
         func subnet(_ text: String) -> IPv4Subnet? { IPv4Subnet(text) ?? IPv4Subnet("\(text)/32") }
-        return networks.contains { own in
-            guard let outer = subnet(own), let inner = subnet(network) else {
-                return own == network || own == "::/0" && network.contains(":")
+        return networks.contains(network)
+            || networks.contains { own in
+                guard let outer = subnet(own), let inner = subnet(network) else {
+                    return own == network || own == "::/0" && network.contains(":")
+                }
+                return outer.overlaps(inner) && outer.prefixLength <= inner.prefixLength
             }
-            return outer.overlaps(inner) && outer.prefixLength <= inner.prefixLength
-        }
     }
 }
 
