@@ -16,25 +16,12 @@ extension ClusterClient {
         in directory: String = ".",
         options: ComposeProject.Options = .init()
     ) async throws -> ComposeProject {
-        try ComposeProject(directory: directory, options: await addingRememberedFiles(to: options, in: directory))
+        var (options, lookups) = (options, DeployLookups(client: self))
+        try await lookups.addRememberedFiles(to: &options, in: directory)
+        return try ComposeProject(directory: directory, options: options)
     }
 
-    package func addingRememberedFiles(
-        to options: ComposeProject.Options,
-        in directory: String
-    ) async throws -> ComposeProject.Options {
-        var options = options
-        options.pipes = options.pipes ?? PipeContents()
-        let outline = ProjectOutline.load(in: directory, options: options)
-        if let name = outline.composeName,
-            let app = try await existingApp(Name.app(forProject: name))?.definition.decodedSpec
-        {
-            options.remembered = FileSelection(of: app).map { ($0, name) }
-        }
-        return options
-    }
-
-    /// Deploys or updates a project with its files and secrets, as `sctl deploy` does, and waits until it is serving.
+    /// Deploys or updates a project with its images, files and secrets, as `sctl deploy` does, and waits until it is serving.
     ///
     /// This calls ``prepare(_:options:progress:)`` and ``Deployment/run(progress:)``, and throws their errors.
     @discardableResult
@@ -66,8 +53,17 @@ extension ClusterClient {
         options: DeployOptions = DeployOptions(),
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> Deployment {
-        var project = project
-        var lookups = DeployLookups(client: self, app: project.app.name)
+        try await prepare(project, options: options, lookups: DeployLookups(client: self), progress: progress)
+    }
+
+    package func prepare(
+        _ project: ComposeProject,
+        options: DeployOptions,
+        lookups: DeployLookups,
+        progress: @escaping ProgressHandler
+    ) async throws -> Deployment {
+        var (project, lookups) = (project, lookups)
+        lookups.select(project.app.name)
         var promotion: Promotion?
         if let environment = options.promotesFrom {
             let document = project.document

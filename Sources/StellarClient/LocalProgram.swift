@@ -27,6 +27,83 @@ package enum LocalProgram {
         return LayerRsync.canSend(versionText: String(decoding: output, as: UTF8.self))
     }
 
+    /// Where a program's standard output or standard error goes.
+    enum Destination {
+        case discarded
+        /// This process's standard error, because its standard output is for results.
+        case standardError
+        case captured
+    }
+
+    /// Runs a program without input, and returns whether it has succeeded. Cancelling the task terminates the program.
+    ///
+    /// - Parameter receive: Gets the captured bytes.
+    static func run(
+        _ command: [String],
+        output: Destination = .standardError,
+        errors: Destination = .standardError,
+        receive: (ByteBuffer) async -> Void = { _ in }
+    ) async throws -> Bool {
+        try Task.checkCancellation()
+        let (own, other) = try socketPair(for: command[0])
+        defer { for socket in [own, other] { close(socket) } }
+        var actions = makeSpawnActions()
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        for (descriptor, destination) in [(STDOUT_FILENO, output), (STDERR_FILENO, errors)] {
+            switch destination {
+            case .discarded: posix_spawn_file_actions_addopen(&actions, descriptor, "/dev/null", O_WRONLY, 0)
+            case .standardError: posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, descriptor)
+            case .captured: posix_spawn_file_actions_adddup2(&actions, other, descriptor)
+            }
+        }
+        var status = -1
+        try await withChannel(on: own) { channel, reader in
+            let pid = try spawn(command[0], Array(command.dropFirst()), actions: &actions)
+            let exit = Task {
+                await waitForExit(of: pid)
+                // A process that the program has left behind may keep its copy of the socket open.
+                shutdown(other, CInt(SHUT_WR))
+            }
+            await withTaskCancellationHandler {
+                while let bytes = try? await reader.next(from: channel) { await receive(bytes) }
+                // Nothing reads any more, so the program must not block on its output.
+                shutdown(own, CInt(SHUT_RDWR))
+                await exit.value
+            } onCancel: {
+                kill(pid, SIGTERM)
+            }
+            status = wait(for: pid)
+        }
+        try Task.checkCancellation()
+        return status == 0
+    }
+
+    /// Runs a program, and returns the first 2 MiB of its standard output; nil if it has failed.
+    static func output(of command: [String]) async throws -> String? {
+        var bytes: [UInt8] = []
+        let isDone = try await run(command, output: .captured, errors: .discarded) {
+            bytes += $0.readableBytesView.prefix((2 << 20) - bytes.count)
+        }
+        return isDone ? String(decoding: bytes, as: UTF8.self) : nil
+    }
+
+    /// Leaves the process unreaped, so that its ID stays valid. It has its own thread, because a build can take an hour.
+    private static func waitForExit(of pid: pid_t) async {
+        let thread = NIOThreadPool(numberOfThreads: 1)
+        thread.start()
+        defer { thread.shutdownGracefully { _ in } }
+        try? await thread.runIfActive {
+            var details = siginfo_t()
+            while waitid(P_PID, id_t(pid), &details, WEXITED | WNOWAIT) < 0 && errno == EINTR {}
+        }
+    }
+
+    private static func socketPair(for name: String) throws -> (own: CInt, other: CInt) {
+        if let pair = makeSocketPair() { return pair }
+        throw StellarError(.unknown, "cannot run \(name): too many open files")
+    }
+
     /// Runs a program whose input and output are connected to the socket that `body` gets, and returns its exit status.
     ///
     /// - Parameters:
@@ -39,9 +116,7 @@ package enum LocalProgram {
         killsAfterwards: Bool = false,
         _ body: (CInt) async throws -> Void
     ) async throws -> Int {
-        guard let (own, other) = makeSocketPair() else {
-            throw StellarError(.unknown, "cannot run \(name): too many open files")
-        }
+        let (own, other) = try socketPair(for: name)
         defer { close(own) }
         var actions = makeSpawnActions()
         defer { posix_spawn_file_actions_destroy(&actions) }
@@ -70,16 +145,23 @@ package enum LocalProgram {
         killsAfterwards: Bool = false,
         _ body: (any Channel, ByteReader) async throws -> Void
     ) async throws -> Int {
-        try await withSocket(name, arguments, file: file, killsAfterwards: killsAfterwards) { socket in
-            let reader = ByteReader()
-            let channel = try await ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
-                .channelOption(.autoRead, value: false)
-                .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10))
-                .channelInitializer { $0.pipeline.addHandler(reader) }
-                .withConnectedSocket(try FileDescriptor(rawValue: socket).duplicate().rawValue).get()
-            defer { channel.close(promise: nil) }
-            try await body(channel, reader)
+        try await withSocket(name, arguments, file: file, killsAfterwards: killsAfterwards) {
+            try await withChannel(on: $0, body)
         }
+    }
+
+    private static func withChannel(
+        on socket: CInt,
+        _ body: (any Channel, ByteReader) async throws -> Void
+    ) async throws {
+        let reader = ByteReader()
+        let channel = try await ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+            .channelOption(.autoRead, value: false)
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 256 << 10))
+            .channelInitializer { $0.pipeline.addHandler(reader) }
+            .withConnectedSocket(try FileDescriptor(rawValue: socket).duplicate().rawValue).get()
+        defer { channel.close(promise: nil) }
+        try await body(channel, reader)
     }
 
     /// Starts a program, given its path or its name in `PATH`.

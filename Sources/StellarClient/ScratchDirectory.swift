@@ -19,29 +19,26 @@ package enum ScratchDirectory {
         """#
 
     /// Runs `body` with an empty directory, and then deletes it.
-    ///
-    /// - Parameter note: A short text for whoever finds the directory abandoned.
     package static func with<Result>(
-        note: String = "",
         in parent: String = TemporaryFile.directory,
         _ body: (String) throws -> Result
     ) throws -> Result {
-        let (path, descriptor) = try create(in: parent, note: note)
+        let (path, descriptor) = try create(in: parent)
         defer { remove(path, lock: descriptor) }
         return try body("\(path)/files")
     }
 
-    /// Like ``with(note:in:_:)``, for asynchronous work.
+    /// Like ``with(in:_:)``, for asynchronous work.
     package static func during<Result>(
         in parent: String = TemporaryFile.directory,
         _ body: (String) async throws -> Result
     ) async throws -> Result {
-        let (path, descriptor) = try create(in: parent, note: "")
+        let (path, descriptor) = try create(in: parent)
         defer { remove(path, lock: descriptor) }
         return try await body("\(path)/files")
     }
 
-    private static func create(in parent: String, note: String) throws -> (path: String, lock: CInt?) {
+    private static func create(in parent: String) throws -> (path: String, lock: CInt?) {
         let path = "\(parent.realPath ?? parent)/\(prefix)\(UInt64.random(in: 0 ... .max))"
         guard mkdir(path, 0o700) == 0, mkdir("\(path)/files", 0o700) == 0 else {
             let cause = Errno(rawValue: errno)
@@ -49,8 +46,8 @@ package enum ScratchDirectory {
             throw StellarError(.unknown, "cannot create a temporary directory in \(parent): \(cause)\(advice)")
         }
         let descriptor = lock(path)
-        // The note proves that the directory has been locked.
-        if descriptor != nil { try? Data(note.utf8).write(to: URL(filePath: notePath(in: path))) }
+        // The marker proves that the directory has been locked.
+        if descriptor != nil { try? Data().write(to: URL(filePath: markerPath(in: path))) }
         return (path, descriptor)
     }
 
@@ -95,22 +92,16 @@ package enum ScratchDirectory {
         )
     }
 
-    /// Removes this user's directories whose process has exited, and returns their notes.
-    package static func removeAbandoned(in parent: String = TemporaryFile.directory) -> [String] {
-        var notes: [String] = []
+    /// Removes this user's directories whose process has exited.
+    package static func removeAbandoned(in parent: String = TemporaryFile.directory) {
         for name in (try? FileManager.default.contentsOfDirectory(atPath: parent)) ?? [] where name.hasPrefix(prefix) {
             let path = "\(parent)/\(name)"
-            guard access(notePath(in: path), F_OK) == 0, let descriptor = lock(path) else { continue }
-            defer { close(descriptor) }
-            if let note = try? FileBytes.read(notePath(in: path), limit: 1024) {
-                notes.append(String(decoding: note, as: UTF8.self))
-            }
-            try? FileManager.default.removeItem(atPath: path)
+            guard access(markerPath(in: path), F_OK) == 0, let descriptor = lock(path) else { continue }
+            remove(path, lock: descriptor)
         }
-        return notes
     }
 
-    private static func notePath(in directory: String) -> String { "\(directory)/.sctl-note" }
+    private static func markerPath(in directory: String) -> String { "\(directory)/.sctl-locked" }
 
     /// Returns the descriptor that holds the lock; nil if the directory is in use or belongs to another user.
     private static func lock(_ path: String) -> CInt? {

@@ -11,8 +11,7 @@ extension ComposeProject {
         options: DeployOptions,
         progress: ClusterClient.ProgressHandler
     ) async throws {
-        let skipsBuilds = if case .skip = options.builds { true } else { false }
-        let images = options.alwaysBuilds || skipsBuilds ? [] : pullableImages
+        let images = options.alwaysBuilds || options.builder == nil ? [] : pullableImages
         guard !images.isEmpty || !document.fallbacks.directories.isEmpty else { return }
         let deployed = try await lookups.currentApp()?.definition.decodedSpec
         for image in images where try await shouldPull(image, over: deployed, with: &lookups) {

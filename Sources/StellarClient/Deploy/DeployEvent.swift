@@ -4,7 +4,7 @@ public import StellarPlatform
 import SwiftProtobuf
 
 /// A step of a deploy or another change to an app.
-public enum DeployEvent: Sendable, Hashable, Codable {
+public enum DeployEvent: Sendable, Hashable {
     /// A replica or a service has a new state.
     case status(Status)
     /// A node is pulling an image.
@@ -15,6 +15,8 @@ public enum DeployEvent: Sendable, Hashable, Codable {
     case warning(String)
     /// The files of a mount are being sent, by the mount's path in the project.
     case upload(source: String, sentBytes: UInt64, totalBytes: UInt64)
+    /// An image is being built or pushed.
+    case image(ImageEvent)
 
     /// The new state of a replica, or of a service that waits for a dependency or runs a step.
     public struct Status: Sendable, Hashable, Codable {

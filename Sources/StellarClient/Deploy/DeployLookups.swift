@@ -1,17 +1,51 @@
 import StellarAPI
+package import StellarCompose
+import StellarCore
 import SwiftProtobuf
 
-/// The requests that several steps of a deploy's preparation need. Each is sent at most once.
-struct DeployLookups: Sendable {
+/// The requests that several steps of a deploy need. Each is sent at most once.
+package struct DeployLookups: Sendable {
     let client: ClusterClient
-    private let app: String
+    private var app: String
+    private var buildTarget: Task<(tool: ImageTool, platform: String), any Error>?
     private var knownApp: ApplicationApp??
     private var knownImageNames: Set<String>?
     private var knownImages: [String: ImagesLookUpResponse] = [:]
 
-    init(client: ClusterClient, app: String) {
+    package init(client: ClusterClient, app: String = "") {
         self.client = client
         self.app = app
+    }
+
+    /// Starts to find the builder and the nodes' platform, so that this overlaps with the other requests.
+    package mutating func expectBuilds(with builder: LocalBuilder) { _ = target(of: builder) }
+
+    mutating func target(of builder: LocalBuilder) -> Task<(tool: ImageTool, platform: String), any Error> {
+        let task =
+            buildTarget
+            ?? Task { [client] in
+                async let platforms = client.query { try await $0.images.platforms().platforms }
+                return try await (ImageTool.forBuilding(builder.program), platforms.first ?? "")
+            }
+        buildTarget = task
+        return task
+    }
+
+    /// Adds the files that the project's app was last deployed from to the options.
+    package mutating func addRememberedFiles(
+        to options: inout ComposeProject.Options,
+        in directory: String
+    ) async throws {
+        options.pipes = options.pipes ?? PipeContents()
+        guard let name = ProjectOutline.load(in: directory, options: options).composeName else { return }
+        select(Name.app(forProject: name))
+        guard let deployed = try await currentApp()?.definition.decodedSpec else { return }
+        options.remembered = FileSelection(of: deployed).map { ($0, name) }
+    }
+
+    /// Makes the lookups about an app, and forgets those about another one.
+    mutating func select(_ name: String) {
+        if name != app { (app, knownApp, knownImages) = (name, nil, [:]) }
     }
 
     /// The deployed app; nil if it is new.

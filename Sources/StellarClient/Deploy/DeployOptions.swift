@@ -3,53 +3,44 @@ public import StellarPlatform
 
 /// The choices for a deploy. With the defaults, a deploy that raises a question is refused.
 public struct DeployOptions: Sendable {
-    /// What to do about the services that have `build`.
-    public enum Builds: Sendable {
-        /// Use the image that was pushed last, or pull it from its registry.
-        case skip
-        /// Call this function, which must build the images in order for a platform such as `linux/amd64`, and send each with
-        /// ``ClusterClient/push(_:as:for:progress:)``.
-        case using(@Sendable (_ builds: [ServiceBuild], _ platform: String) async throws -> [PushResult])
-    }
-
     /// Refuses the deploy with the code `aborted` unless the app is at this version. 0 means that it must not exist.
     ///
     /// Two deploys can both pass this check if they reach different nodes at the same moment, or during a network partition.
     /// Scaling does not change the version, so a deploy that states a number of replicas still overrides it.
     public var expectedVersion: Int?
-    /// With nil, a project that needs a build is refused.
-    public var builds: Builds?
+    /// Builds the images of the services that have `build`. With nil, they use the image that was pushed last, or their registry's.
+    public var builder: LocalBuilder?
     /// Builds a compose service that has both `image` and `build` even if its registry has the image.
-    public var alwaysBuilds = false
+    public var alwaysBuilds: Bool
     /// Another environment of the project, such as `staging`. The deploy uses the images that it is running, and builds nothing.
     public var promotesFrom: String?
     /// The services whose tags are looked up again, or `all`. The others keep their digests, except in an app file.
-    public var pull: Set<String> = []
+    public var pull: Set<String>
     /// The services to build and deploy, or none for the whole app.
     ///
     /// The others stay as they run, unless they share a changed secret or writable mount with these.
-    public var services: Set<String> = []
+    public var services: Set<String>
     /// Whether the services that ``services`` depend on are deployed too.
-    public var includesDependencies = true
+    public var includesDependencies: Bool
     /// Whether a deploy of some ``services`` removes those that the project no longer has, as a deploy of the whole app does.
-    public var removesOrphans = false
+    public var removesOrphans: Bool
     /// Replaces the containers of ``services``, or of the whole app, even if nothing has changed.
-    public var recreates = false
+    public var recreates: Bool
     /// Whether the deploy starts its services if they are stopped.
-    public var startsStopped = false
+    public var startsStopped: Bool
     /// Numbers of replicas that replace the project's and any earlier scaling, by service.
-    public var replicas: [String: Int] = [:]
+    public var replicas: [String: Int]
     /// The kinds of risk that need no question.
-    public var acceptedRisks: Set<DeployRisk.Kind> = []
+    public var acceptedRisks: Set<DeployRisk.Kind>
     /// Lets a replica start on a new volume although an existing one would no longer be used.
-    public var allowsEmptyVolumes = false
+    public var allowsEmptyVolumes: Bool
     /// Whether to back up the app first, and to refuse the deploy if that fails. With nil, the app is backed up if the
     /// cluster makes backups and a service with a volume gets a new image from a registry.
     public var backsUp: Bool?
     /// What to do if a mounted file has changed on both sides; nil asks.
     public var onConflict: ConflictResolution?
     /// Whether to send the files that Git does not track, by the path of their writable mount. The cluster remembers the choice.
-    public var untracked: [String: UntrackedFiles] = [:]
+    public var untracked: [String: UntrackedFiles]
     /// Answers the questions that these options leave open.
     public var prompts: (any DeployPrompts)?
     /// A local directory that caches the hashes of mounted files, so that later deploys need not read unchanged files again.
@@ -61,8 +52,46 @@ public struct DeployOptions: Sendable {
     /// Whether to repeat the advice that an earlier deploy has given.
     package var repeatsAdvice = false
 
-    /// Creates the default options.
-    public init() {}
+    /// Creates the options. The properties describe the parameters.
+    public init(
+        expectedVersion: Int? = nil,
+        builder: LocalBuilder? = LocalBuilder(),
+        alwaysBuilds: Bool = false,
+        promotesFrom: String? = nil,
+        pull: Set<String> = [],
+        services: Set<String> = [],
+        includesDependencies: Bool = true,
+        removesOrphans: Bool = false,
+        recreates: Bool = false,
+        startsStopped: Bool = false,
+        replicas: [String: Int] = [:],
+        acceptedRisks: Set<DeployRisk.Kind> = [],
+        allowsEmptyVolumes: Bool = false,
+        backsUp: Bool? = nil,
+        onConflict: ConflictResolution? = nil,
+        untracked: [String: UntrackedFiles] = [:],
+        prompts: (any DeployPrompts)? = nil,
+        cacheDirectory: String? = nil
+    ) {
+        self.expectedVersion = expectedVersion
+        self.builder = builder
+        self.alwaysBuilds = alwaysBuilds
+        self.promotesFrom = promotesFrom
+        self.pull = pull
+        self.services = services
+        self.includesDependencies = includesDependencies
+        self.removesOrphans = removesOrphans
+        self.recreates = recreates
+        self.startsStopped = startsStopped
+        self.replicas = replicas
+        self.acceptedRisks = acceptedRisks
+        self.allowsEmptyVolumes = allowsEmptyVolumes
+        self.backsUp = backsUp
+        self.onConflict = onConflict
+        self.untracked = untracked
+        self.prompts = prompts
+        self.cacheDirectory = cacheDirectory
+    }
 }
 
 /// Asks the user the questions of a deploy. An error ends the deploy before anything has changed.

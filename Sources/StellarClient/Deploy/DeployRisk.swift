@@ -22,6 +22,8 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         case removedFiles = "removed_files"
         /// An app gains control of its node.
         case newPrivileges = "new_privileges"
+        /// An old Buildah or Podman may let a build reach all files on this machine. A plan does not find this risk.
+        case unsafeBuild = "unsafe_build"
         /// A gigabyte or more is uploaded.
         case largeUpload = "large_upload"
         /// A port or host name becomes reachable on a node with a public address.
@@ -29,8 +31,8 @@ public struct DeployRisk: Sendable, Hashable, Codable {
         /// A published port closes on nodes where its service cannot run.
         case closedPort = "closed_port"
 
-        /// Whether the app stays exposed after the deploy. A general "yes" does not cover such a risk.
-        public var isLastingExposure: Bool { self == .publicDatabase || self == .newPrivileges }
+        /// Whether the risk exposes data or a machine. A general "yes" does not cover such a risk.
+        public var isExposure: Bool { [.publicDatabase, .newPrivileges, .unsafeBuild].contains(self) }
     }
 
     /// What would happen.

@@ -5,6 +5,7 @@ import StellarPlatform
 import StellarRPC
 import StellarTransfer
 import SwiftProtobuf
+import Synchronization
 
 /// A deploy that has read its files and asked its questions, but has changed nothing yet.
 ///
@@ -28,7 +29,7 @@ public struct Deployment: Sendable {
     private var dockerImport: (volumes: Set<VolumeID>, isFinished: Bool)?
 
     /// The images that have yet to be built.
-    public private(set) var builds: [ServiceBuild] = []
+    package private(set) var builds: [ServiceBuild] = []
     /// The app's name.
     public var name: String { spec.app.name }
     /// The questions without an answer. If there are any, the deploy throws ``DeployRefusal`` and changes nothing.
@@ -65,18 +66,17 @@ public struct Deployment: Sendable {
         guard UInt32(exactly: options.expectedVersion ?? 0) != nil else {
             throw StellarError(.invalidArgument, "the expected version must be a number from the app's history, or 0")
         }
-        if let service = spec.app.services.first(where: { $0.build != nil }), options.builds == nil || project == nil {
-            let advice = "deploy a project with the option builds, or set the service's image and set its build to nil"
+        guard let project else {
+            guard let service = spec.app.services.first(where: { $0.build != nil }) else { return }
+            let advice = "deploy it as a project, or set the service's image and set its build to nil"
             throw StellarError(.failedPrecondition, "\(name).\(service.name) needs an image build; \(advice)")
         }
-        guard let project else { return }
-        let isEnabled = if case .using = options.builds { true } else { false }
         builds = try ServiceBuilds(
             resolving: &self.spec.app,
             in: project.directory,
             reader: project.document.reader,
             variables: project.document.environment,
-            isEnabled: isEnabled
+            isEnabled: options.builder != nil
         ).builds
         builds = selection.needed(builds, by: self.spec.app)
         let foreign = project.foreignEnvFiles
@@ -144,7 +144,10 @@ public struct Deployment: Sendable {
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
-            do { _ = try await check() } catch {
+            do {
+                _ = try await check()
+                isChecked = true
+            } catch {
                 // A new app file may need another that is about to be deployed too.
                 let mayPassLater = deployed == nil && project?.document.composeName == nil
                 let isDenied =
@@ -227,6 +230,7 @@ public struct Deployment: Sendable {
             // The check can fail because of an app that is about to be deployed too.
             if gained != certain, let plan = try? await check(), plan.newPrivileges.count >= certain.count {
                 gained = plan.newPrivileges
+                isChecked = true
             }
         } else if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
             gained = try await check().newPrivileges
@@ -365,20 +369,9 @@ public struct Deployment: Sendable {
     public mutating func upload(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws {
         guard questions.isEmpty else { throw DeployRefusal(questions: questions) }
         let report: VolumeSeeds.Progress = { await progress(.upload(source: $0, sentBytes: $1, totalBytes: $2)) }
-        // A build can take minutes, so find missing secrets and other mistakes first.
-        if case .using(let build) = options.builds, !builds.isEmpty {
-            let client = client
-            async let platform = client.query { try await $0.images.platforms().platforms.first ?? "" }
-            // Somebody may have deployed while a question was open.
-            if !isChecked || options.expectedVersion != nil { _ = try await check() }
-            let target = try await platform
-            let pushed = try await ContextDownloads.with(builds, progress: progress) { try await build($0, target) }
-            if let missing = builds.first(where: { build in !pushed.contains { $0.name == build.image } }) {
-                throw StellarError(
-                    .failedPrecondition,
-                    "the builder has not pushed \(missing.image); nothing was deployed"
-                )
-            }
+        if let builder = options.builder, !builds.isEmpty {
+            let target = lookups.target(of: builder)
+            try await buildImages(with: builder, target: target, progress: progress)
             builds = []
         }
         if let promotion {
@@ -389,10 +382,47 @@ public struct Deployment: Sendable {
         if !content.isEmpty { try await client.call { try await content.upload(for: &spec.app, $0, progress: report) } }
         content = ProjectContent()
         guard let pending = seeds, !isBeforeImport else { return }
-        if pending.createsVolumes, case .skip = options.builds { try await checkImagesArePushed() }
+        if pending.createsVolumes, options.builder == nil { try await checkImagesArePushed() }
         let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
         try await client.call { try await pending.upload(for: spec.app, on: nodes, $0, progress: report) }
         seeds = nil
+    }
+
+    /// Has the cluster check the deploy during the builds. A mistake, such as a missing secret, cancels them.
+    private func buildImages(
+        with builder: LocalBuilder,
+        target: Task<(tool: ImageTool, platform: String), any Error>,
+        progress: @escaping ClusterClient.ProgressHandler
+    ) async throws {
+        let events = EventQueue(progress)
+        try await withThrowingTaskGroup(of: (ProjectBuild, [ProjectBuild.Image])?.self) { group in
+            // Somebody may have deployed while a question was open.
+            if !isChecked || options.expectedVersion != nil {
+                group.addTask {
+                    _ = try await check()
+                    return nil
+                }
+            }
+            group.addTask {
+                let (tool, platform) = try await withTaskCancellationHandler {
+                    try await target.value
+                } onCancel: {
+                    target.cancel()
+                }
+                let build = ProjectBuild(
+                    client: client,
+                    app: name,
+                    tool: tool,
+                    builder: builder,
+                    platform: platform,
+                    options: options
+                ) { await events.send(.image($0)) }
+                return (build, try await ContextDownloads.with(builds, progress: events.send, build.build))
+            }
+            var results: [(ProjectBuild, [ProjectBuild.Image])] = []
+            for try await case let result? in group { results.append(result) }
+            for (build, images) in results { try await build.push(images) }
+        }
     }
 
     /// Keeps a deploy that lacks an image from leaving new volumes behind. A plan accepts images that are not pushed yet.
@@ -408,7 +438,7 @@ public struct Deployment: Sendable {
     /// Deploys the app as a rolling update, and waits until it is serving. Cancelling the task does not cancel the update.
     ///
     /// - Throws: ``DeployError`` if the deploy was accepted but did not succeed, ``DeployRefusal`` if there are ``questions``,
-    ///   and `StellarError` if the cluster refused it, or if the connection was lost and the outcome is unknown.
+    ///   ``BuildError`` if an image cannot be built, and `StellarError` if the cluster refused it, or if the connection was lost and the outcome is unknown.
     @discardableResult
     public func run(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws -> DeployResult {
         var deployment = self
@@ -425,6 +455,26 @@ public struct Deployment: Sendable {
             result.urls.removeAll { url in !services.contains { url.service == "\(name).\($0)" } }
         }
         return result
+    }
+}
+
+/// Gives a handler one event at a time, although an upload runs beside the next build.
+private final class EventQueue: Sendable {
+    private let handler: ClusterClient.ProgressHandler
+    private let last = Mutex<Task<Void, Never>?>(nil)
+
+    init(_ handler: @escaping ClusterClient.ProgressHandler) { self.handler = handler }
+
+    @Sendable func send(_ event: DeployEvent) async {
+        let task = last.withLock { last in
+            let task = Task { [previous = last, handler] in
+                await previous?.value
+                await handler(event)
+            }
+            last = task
+            return task
+        }
+        await task.value
     }
 }
 

@@ -219,8 +219,8 @@ struct ProjectContent: Sendable {
     ) async throws {
         for (name, (source, files)) in pending {
             let image = try ImageArchive(content: files)
-            var upload = ImageUpload(of: image) { [total = files.manifest.size] _, sent, size in
-                if size >= total { await progress(source, UInt64(sent), UInt64(size)) }
+            var upload = ImageUpload(of: image) { [total = files.manifest.size] event in
+                if case .uploading(_, let sent, let size) = event, size >= total { await progress(source, sent, size) }
             }
             _ = try await upload.run(.with { $0.name = name.unpinned.description }, api)
             for (number, service) in app.services.enumerated() {

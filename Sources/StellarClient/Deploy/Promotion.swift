@@ -74,7 +74,7 @@ struct Promotion: Sendable {
             var start = ImagesPushStart()
             start.name = tag
             start.copyOf = image
-            var upload = ImageUpload(of: ImageArchive()) { _, _, _ in }
+            var upload = ImageUpload(of: ImageArchive()) { _ in }
             _ = try await client.call { try await upload.run(start, $0) }
         }
     }

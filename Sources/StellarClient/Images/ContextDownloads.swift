@@ -41,11 +41,11 @@ struct ContextDownloads {
     private var directories: [[String]: String] = [:]
 
     /// Calls `body` with builds whose contexts are all local, and then deletes the downloads.
-    static func with(
+    static func with<Result>(
         _ builds: [ServiceBuild],
         progress: @escaping ClusterClient.ProgressHandler,
-        _ body: ([ServiceBuild]) async throws -> [PushResult]
-    ) async throws -> [PushResult] {
+        _ body: ([ServiceBuild]) async throws -> Result
+    ) async throws -> Result {
         let contexts = builds.flatMap { [$0.settings.context] + $0.settings.additionalContexts.values }
         guard contexts.contains(where: LexicalPath.isRemote) else { return try await body(builds) }
         return try await ScratchDirectory.during { scratch in
@@ -85,8 +85,8 @@ struct ContextDownloads {
             // The URL may contain a password.
             await progress(.message("Downloading a build context of \(build.service)"))
             let (program, script) = remote.gitReference == nil ? ("curl", Self.archiveScript) : ("git", Self.gitScript)
-            let words = ["-ec", #"exec < /dev/null >&2; umask 022; mkdir "$0"; "# + script, directory] + arguments
-            guard try await LocalProgram.withSocket("/bin/sh", words, { _ in }) == 0 else {
+            let words = ["/bin/sh", "-ec", #"umask 022; mkdir "$0"; "# + script, directory] + arguments
+            guard try await LocalProgram.run(words) else {
                 let advice =
                     LocalProgram.isInstalled(program)
                     ? "see the error of \(program) above" : "install \(program) on this machine"

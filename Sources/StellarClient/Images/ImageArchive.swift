@@ -52,6 +52,14 @@ public struct ImageArchive: Sendable {
         }
     }
 
+    /// Whether rsync would take a noticeable time for a layer that has not been prepared for it.
+    var hasLargePlainLayer: Bool {
+        blobs.contains { digest, bytes in
+            bytes.count >= PushedVersions.largeLayer && layers[digest]?.file == nil
+                && ![Self.gzipMagic, Self.zstdMagic].contains { bytes.starts(with: $0) }
+        }
+    }
+
     func contains(_ digest: String) -> Bool { blobs[digest] != nil }
 
     /// The bytes of a manifest, a configuration or a layer.
@@ -158,9 +166,7 @@ extension ImagesDescriptor {
 
 extension ImageArchive {
     /// Opens a directory with an image layout, or with the unpacked output of `docker save`. You may then delete the directory.
-    ///
-    /// - Throws: `StellarError` unless it has exactly one image, or the error from reading it.
-    public init(directory: String) throws { try self.init(files: Self.files(in: directory)) }
+    package init(directory: String) throws { try self.init(files: Self.files(in: directory)) }
 
     /// Maps a directory's regular files into memory, where they stay readable after the directory is deleted.
     package static func files(in directory: String) throws -> [String: Data] {

@@ -39,7 +39,7 @@ struct ImageUpload {
         "a layer was uploaded whole, because rsync failed or stalled; the node's log may have the reason"
 
     private let archive: ImageArchive
-    private let progress: ClusterClient.PushProgress
+    private let progress: ClusterClient.ImageProgress
     private var compression = CompressionLevel()
     /// rsync runs once for a blob, because a hostile node would need many runs to exploit a bug such as CVE-2024-12085.
     private var rsyncedBlobs: Set<String> = []
@@ -49,7 +49,7 @@ struct ImageUpload {
     private(set) var lacksBlob = false
     private(set) var warning: String?
 
-    init(of archive: ImageArchive, progress: @escaping ClusterClient.PushProgress) {
+    init(of archive: ImageArchive, progress: @escaping ClusterClient.ImageProgress) {
         self.archive = archive
         self.progress = progress
     }
@@ -60,7 +60,6 @@ struct ImageUpload {
         start.mediaType = archive.target.mediaType
         start.digest = archive.target.digest
         start.size = archive.target.size
-        start.supportsRsync = LocalProgram.rsync != nil
         return try await api.images.push { call in
             // If a send fails, the call has ended, and its responses have the reason.
             try? await call.send(.with { $0.start = start })
@@ -96,7 +95,13 @@ struct ImageUpload {
             guard let time = try? await ContinuousClock().measure({ try await call.send(message) }) else { return }
             compression.didSend(message.data.count, waiting: time)
             sentBytes += UInt64(message.data.count)
-            await progress(request.digest, Int64(offset + chunk.count), request.size)
+            await progress(
+                .uploading(
+                    blob: request.digest,
+                    sentBytes: UInt64(offset + chunk.count),
+                    totalBytes: UInt64(blob.count)
+                )
+            )
         }
     }
 
@@ -146,7 +151,13 @@ struct ImageUpload {
                         ImagesPushRequest(id: request.id, chunk: Data(bytes.readableBytesView), level: 0)
                     )
                     count += Int64(bytes.readableBytes)
-                    await progress(request.digest, min(count, request.size), request.size)
+                    await progress(
+                        .uploading(
+                            blob: request.digest,
+                            sentBytes: UInt64(min(count, request.size)),
+                            totalBytes: UInt64(blob.count)
+                        )
+                    )
                 }
                 try? await call.send(end)
                 return count

@@ -1,36 +1,44 @@
 import StellarAPI
 import StellarCore
-package import StellarPlatform
+import StellarPlatform
 import StellarTransfer
 import SwiftProtobuf
 
 /// An app's images in the cluster, whose parts a new image can refer to instead of containing them.
-package struct PushedVersions: Sendable {
+struct PushedVersions: Sendable {
     /// The cluster has lost a part that it had listed.
-    package struct Outdated: Error {}
+    struct Outdated: Error {}
 
     /// Makes a push export and offer everything.
-    package static let empty = Self([])
+    static let empty = Self([]) { true }
+
+    /// The bytes from which a delta can take noticeably longer than the whole layer. A smaller layer always gets a delta.
+    static let largeLayer = 16 << 20
 
     private let versions: [ImagesVersion]
     private var exportedLayers: [String: ImageArchive.Layer] = [:]
+    private let deltasPay: @Sendable () async -> Bool
 
-    init(_ versions: [ImagesVersion]) { self.versions = versions }
+    /// - Parameter deltasPay: Measures the link.
+    init(_ versions: [ImagesVersion], deltasPay: @escaping @Sendable () async -> Bool) {
+        self.versions = versions
+        self.deltasPay = deltasPay
+    }
 
     /// Lets an export reuse the layers of earlier ones, which the cluster does not list yet.
-    package func adding(_ exports: [ImageArchive]) -> Self {
+    func adding(_ exports: [ImageArchive]) -> Self {
         var result = self
         for archive in exports { result.exportedLayers.merge(archive.layers) { $1 } }
         return result
     }
 
     /// Whether an export can skip a layer, given the digest of its uncompressed form.
-    package func hasLayer(_ diffID: String) -> Bool {
+    func hasLayer(_ diffID: String) -> Bool {
         exportedLayers[diffID] != nil || versions.contains { $0.layers[diffID] != nil }
     }
 
     /// The cluster's image with this configuration digest, if any. It keeps its digest, so that no replica restarts.
-    package func image(withConfiguration digest: String) -> ImageArchive? {
+    func image(withConfiguration digest: String) -> ImageArchive? {
         guard let version = versions.first(where: { $0.configuration == digest }) else { return nil }
         var archive = ImageArchive()
         archive.target = version.manifest
@@ -41,7 +49,7 @@ package struct PushedVersions: Sendable {
     /// Assembles an image from its configuration, the cluster's layers, and the missing ones.
     ///
     /// - Parameter readLayer: Returns the layer at an index, with any compression, and its digest if that is known.
-    package func image(
+    func image(
         configuration: Data,
         readLayer: (Int) async throws -> (Data, digest: String?)
     ) async throws -> ImageArchive {
@@ -58,7 +66,7 @@ package struct PushedVersions: Sendable {
                 let (bytes, digest) = try await readLayer(index)
                 // The node looks for a base in an image with the same name, or else in one that shares a layer.
                 let mayHaveBase = archive.isPartial || versions.contains(where: \.sameName)
-                let layer = try uploadable(bytes, digest: digest, mayHaveBase: mayHaveBase)
+                let layer = try await uploadable(bytes, digest: digest, mayHaveBase: mayHaveBase)
                 layers.append(archive.add(layer, diffID: diffID))
             }
         }
@@ -67,10 +75,10 @@ package struct PushedVersions: Sendable {
     }
 
     /// Decompresses a layer that may have an older version, because rsync finds what is unchanged only in that form.
-    private func uploadable(_ bytes: Data, digest: String?, mayHaveBase: Bool) throws -> ImageArchive.Layer {
-        guard mayHaveBase, bytes.starts(with: ImageArchive.gzipMagic),
-            LocalProgram.rsync != nil
-        else { return ImageArchive.Layer(bytes: bytes, digest: digest) }
+    private func uploadable(_ bytes: Data, digest: String?, mayHaveBase: Bool) async throws -> ImageArchive.Layer {
+        let whole = ImageArchive.Layer(bytes: bytes, digest: digest)
+        guard mayHaveBase, bytes.starts(with: ImageArchive.gzipMagic), LocalProgram.rsync != nil else { return whole }
+        if bytes.count >= Self.largeLayer, await !deltasPay() { return whole }
         let file = try TemporaryFile()
         try file.append(gzip: bytes)
         let plain = try file.mapped()

@@ -1,20 +1,20 @@
 import StellarAPI
-package import StellarCompose
-public import StellarCore
+import StellarCompose
+import StellarCore
 import StellarPlatform
 
 /// An image that a deploy needs to have built.
-public struct ServiceBuild: Sendable {
+package struct ServiceBuild: Sendable {
     /// The service, as `APP.SERVICE`.
-    public var service: String
+    package var service: String
     /// The name under which the cluster stores the image.
-    public var image: String
+    package var image: String
     /// The build settings. The context is an absolute path, or a URL until the deploy downloads it for the builder.
-    public var settings: ImageBuild
+    var settings: ImageBuild
     /// The name that Docker Compose gives the image, by which other Dockerfiles can use it.
-    public var localName: String
+    var localName: String
     /// nil until a remote context has been downloaded. An inline Dockerfile has no path.
-    package var dockerfile: (path: String?, contents: Dockerfile)? {
+    var dockerfile: (path: String?, contents: Dockerfile)? {
         didSet {
             bases = Set((contextImages + (dockerfile?.contents.sources ?? [])).compactMap(ServiceBuilds.shortName))
         }
@@ -22,15 +22,15 @@ public struct ServiceBuild: Sendable {
     /// The images that the Dockerfile uses, in the form of ``localName``.
     var bases: Set<String> = []
     /// The files in the context that the builder must not see, as relative paths.
-    public var excludedFiles: [String] = []
+    var excludedFiles: [String] = []
     /// The values of the build secrets, by ID.
-    public var secrets: [String: [UInt8]]
+    var secrets: [String: [UInt8]]
 
     /// The images among the additional contexts.
-    package var contextImages: [String] { settings.additionalContexts.values.compactMap(BuildInputs.image) }
+    var contextImages: [String] { settings.additionalContexts.values.compactMap(BuildInputs.image) }
 
     /// The names by which the Dockerfile uses another build's image. Stellar's names have hyphens for Compose's underscores.
-    package func names(for other: Self) -> Set<String> {
+    func names(for other: Self) -> Set<String> {
         bases.filter {
             image != other.image && ($0 == other.localName || $0.replacing("_", with: "-") == other.localName)
         }

@@ -69,6 +69,47 @@ struct ControllerExampleProgramTests {
         }
     }
 
+    @Test(.requires(.buildah)) func theBotBuildsImages() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let node = cluster.nodes[0]
+            try await node.start()
+            let login = try node.file("login", await node.sctl("access", "grant", "bot", "--role", "deploy"))
+            let storage = try node.file(
+                "storage.conf",
+                "[storage]\ndriver = \"vfs\"\ngraphroot = \"\(node.directory)/graph\"\nrunroot = \"\(node.directory)/run\"\n"
+            )
+            try await node.inProject(
+                """
+                cp /bin/busybox .; printf one > page
+                printf 'FROM scratch\\nCOPY busybox page /\\nCMD ["/busybox", "httpd", "-f"]\\n' > Dockerfile
+                echo '{name: site, services: {web: {build: ., ports: ["8080:80"], stop_signal: KILL}}}' > compose.yaml
+                git init -q; \(Self.commit); git clone -q . ../clone
+                """
+            )
+            let settings = [
+                "-C", "\(node.directory)/clone", "STELLAR_BUILDER=buildah", "CONTAINERS_STORAGE_CONF=\(storage)",
+            ]
+            let words = settings + node.wrapper + [BuiltProduct.path("GitDeploy"), login, "1"]
+            let bot = try BackgroundProcess("env", words, log: "\(node.directory)/bot.log")
+            defer { bot.kill() }
+            func wait(for text: String) async throws {
+                try await eventually("the bot reports \(text)", within: .seconds(180)) {
+                    try String(contentsOfFile: bot.log, encoding: .utf8).contains(text)
+                }
+            }
+            try await wait(for: "as version 1")
+            try await expectEqual(node.inProject("get page"), "one")
+            try await node.inProject("git mv page moved; \(Self.commit)")
+            try await wait(for: "could not build site.web")
+            try await expectEqual(
+                node.inProject("get page; git mv moved page; printf two > page; \(Self.commit)"),
+                "one"
+            )
+            try await wait(for: "as version 2")
+            try await expectEqual(node.inProject("get page"), "two")
+        }
+    }
+
     @Test func aDryRunFailsWhereTheDeployWould() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())

@@ -53,22 +53,20 @@ struct BuiltCodeTests {
         END
         """#
 
-    /// Each call of Docker takes a noticeable part of a small deploy.
+    /// Each call of Docker takes a noticeable part of a small deploy, except `docker system`, which runs beside a build.
     private func checkDockerCalls(on laptop: StellarCluster.Node, with settings: String) async throws {
         let script = #"""
             export \#(settings); mkdir spy; cd shop
             cat > ~/spy/docker << END
             #!/bin/sh
-            echo \$1 >> ~/calls; [ \$1 != "\$KILL_AT" ] || kill -KILL \$PPID
+            echo \$1 >> ~/calls
             exec $(command -v docker) "\$@"
             END
             chmod +x ~/spy/docker; sctl deploy 2> /dev/null
-            PATH=~/spy:$PATH sctl deploy -q 2>&1; xargs < ~/calls; docker images -q stellar-build
-            PATH=~/spy:$PATH KILL_AT=image sctl deploy || echo killed
-            timeout 60 sh -c 'while docker images -q stellar-build | grep -q .; do sleep 0.1; done' && echo untagged
+            PATH=~/spy:$PATH sctl deploy -q 2>&1; grep -v system ~/calls | xargs
             """#
         let result = try await laptop.asUser(script)
-        #expect(result.output == "version build image build image rmi\nkilled\nuntagged\n", "\(result)")
+        #expect(result.output == "version build build\n", "\(result)")
     }
 
     @Test func baseImageAndArgumentsAreCurrent() async throws {
@@ -144,8 +142,9 @@ struct BuiltCodeTests {
             #expect(outside.errors.contains("rejected by policy"), "\(outside)")
 
             let secret = #"printf '    secrets: [key]\nsecrets: {key: {external: true}}\n' >> compose.yaml"#
-            let refused = try await laptop.asUser("cd shop; \(secret); \(buildah) sctl deploy")
-            #expect(refused.errors.contains("key is not set") && !refused.errors.contains("Building"), "\(refused)")
+            let endless = #"printf 'FROM shop-base\nRUN ["/busybox", "sleep", "600"]\n' > app/Dockerfile"#
+            let refused = try await laptop.asUser("cd shop; \(secret); \(endless); \(buildah) timeout 100 sctl deploy")
+            #expect(refused.errors.contains("key is not set") && refused.status != 124, "\(refused)")
         }
     }
 }

@@ -127,6 +127,24 @@ struct ImageDeltaTests {
         }
     }
 
+    /// The link's speed is measured only for a large layer. `Benchmarks/edit.sh` covers a fast link.
+    @Test func aLargeLayerGetsADeltaOnASlowLink() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await laptop.logIn(through: node, apps: "shop")
+            try await ChildProcess.check("sh", ["-ec", "head -c 20M /dev/urandom > $0/random", cluster.directory])
+            func push(_ version: Int) async throws -> Int {
+                let layout = try await image(version: version, in: cluster).layout.directory
+                return try await pushed(by: "sctl images push \(layout) --name web --app shop", on: laptop).transferred
+            }
+            try await expectValue(push(1)) { $0 > 20 << 20 }
+            let limit = "tc qdisc add dev eth0 root tbf rate 20mbit burst 32kb latency 100ms"
+            try await requireStatus(laptop.inside("sh", "-ec", limit), 0)
+            try await expectValue(push(2)) { Self.delta.contains($0) }
+        }
+    }
+
     /// containerd shares blobs between its namespaces, such as Stellar's and Docker's.
     @Test func aDigestDoesNotGiveALoginAnotherProgramsLayer() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in

@@ -17,6 +17,7 @@ do {
             case .status(let status): print(status.replica?.description ?? status.service, status.state)
             case .pull(let pull): print(pull.image, pull.state, "\(pull.completedBytes) of \(pull.totalBytes) bytes")
             case .upload(let source, let sent, let total): print(source, "\(sent) of \(total) bytes")
+            case .image(let step): print(step)
             case .message(let text), .warning(let text): print(text)
             }
         }

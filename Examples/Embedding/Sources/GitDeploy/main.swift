@@ -1,5 +1,5 @@
-// Deploys each new commit of a Git clone's branch, and reports when the app has drifted from it. A commit that has failed is
-// not tried again, even after a restart. It keeps going if a node fails.
+// Builds and deploys each new commit of a Git clone's branch, and reports when the app has drifted from it. A commit that has
+// failed is not tried again, even after a restart. It keeps going if a node fails.
 // Usage, in the clone: GitDeploy LOGIN-FILE INTERVAL-SECONDS
 
 import Glibc
@@ -41,7 +41,9 @@ struct Bot {
     /// Returns whether the commit works. Throws if that is not known, because the cluster could not be reached.
     func deploy(_ commit: String) async throws -> Bool {
         do {
-            let result = try await client.deploy(client.project())
+            let result = try await client.deploy(client.project()) { event in
+                if case .image(.output(let line)) = event { log("build: \(line)") }
+            }
             log("deployed \(commit) as version \(result.version)")
             return true
         } catch let error as StellarError

@@ -148,6 +148,9 @@ public nonisolated struct ImagesPushStart: Sendable {
   /// no blobs, and ignores the media type, the digest and the size.
   public var copyOf: String = String()
 
+  /// Any bytes. With these, Versions responds at once and without versions, so that a client can time its link.
+  public var padding: Data = Data()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -161,6 +164,9 @@ public nonisolated struct ImagesVersionsResponse: Sendable {
 
   /// Up to 8 of the app's images, starting with those that have the requested name. Multi-platform images are not listed.
   public var versions: [ImagesVersion] = []
+
+  /// Whether another node is far from the called one, and so needs deltas even if the client's link is fast.
+  public var distantNodes: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -634,7 +640,7 @@ nonisolated extension ImagesLookUpResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0\u{3}copy_of\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0\u{3}copy_of\0\u{1}padding\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -650,6 +656,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 6: try { try decoder.decodeSingularBoolField(value: &self.supportsRsync) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.uploadOnly) }()
       case 8: try { try decoder.decodeSingularStringField(value: &self.copyOf) }()
+      case 9: try { try decoder.decodeSingularBytesField(value: &self.padding) }()
       default: break
       }
     }
@@ -680,6 +687,9 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.copyOf.isEmpty {
       try visitor.visitSingularStringField(value: self.copyOf, fieldNumber: 8)
     }
+    if !self.padding.isEmpty {
+      try visitor.visitSingularBytesField(value: self.padding, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -692,6 +702,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.supportsRsync != rhs.supportsRsync {return false}
     if lhs.uploadOnly != rhs.uploadOnly {return false}
     if lhs.copyOf != rhs.copyOf {return false}
+    if lhs.padding != rhs.padding {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -699,7 +710,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension ImagesVersionsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".VersionsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}versions\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}versions\0\u{3}distant_nodes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -708,6 +719,7 @@ nonisolated extension ImagesVersionsResponse: SwiftProtobuf.Message, SwiftProtob
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.versions) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.distantNodes) }()
       default: break
       }
     }
@@ -717,11 +729,15 @@ nonisolated extension ImagesVersionsResponse: SwiftProtobuf.Message, SwiftProtob
     if !self.versions.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.versions, fieldNumber: 1)
     }
+    if self.distantNodes != false {
+      try visitor.visitSingularBoolField(value: self.distantNodes, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesVersionsResponse, rhs: ImagesVersionsResponse) -> Bool {
     if lhs.versions != rhs.versions {return false}
+    if lhs.distantNodes != rhs.distantNodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

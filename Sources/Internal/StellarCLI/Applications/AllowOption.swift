@@ -7,8 +7,6 @@ enum Consent: Hashable {
     case risk(DeployRisk.Kind)
     /// A replica may get an empty or different volume.
     case emptyVolumes
-    /// An old Buildah or Podman may let a build reach all files.
-    case unsafeBuild
     /// A project may move from Docker although its files differ from what Docker runs.
     case differences
     /// The project may read this file or directory outside it.
@@ -26,7 +24,7 @@ enum Consent: Hashable {
         ("removed-files", .risk(.removedFiles), "remove files that only another checkout has"),
         ("large-upload", .risk(.largeUpload), "upload a gigabyte or more"),
         ("empty-volumes", .emptyVolumes, "give a replica an empty or different volume"),
-        ("unsafe-build", .unsafeBuild, "let an old Buildah or Podman reach your files"),
+        ("unsafe-build", .risk(.unsafeBuild), "let an old Buildah or Podman reach your files"),
         ("differences", .differences, "move from Docker with other settings"),
     ]
 

@@ -144,19 +144,22 @@ struct Deploy: Verb {
         var options = try input.options(enabling: up.services, console: console)
         let drafts = options.drafts
         var command = self
-        command.globals.domains = drafts.flatMap { (try? $0.validated().app.domains) ?? [] }
+        let apps = drafts.compactMap { try? $0.validated().app }
+        command.globals.domains = apps.flatMap(\.domains)
         try await command.withOneConnection { client in
+            var lookups = DeployLookups(client: client)
+            if let builder, !dry.dryRun, promote == nil, apps.flatMap(\.services).contains(where: { $0.build != nil }) {
+                lookups.expectBuilds(with: builder)
+            }
             do {
-                if drafts.first?.composeName != nil {
-                    options = try await client.addingRememberedFiles(to: options, in: ".")
-                }
+                if drafts.first?.composeName != nil { try await lookups.addRememberedFiles(to: &options, in: ".") }
             } catch {
                 // A mistake in the files is worth knowing even if the cluster is down.
                 for project in try options.projects(console: console) {
                     _ = try Deployment(
                         unprepared: project,
                         client: client,
-                        options: self.options(for: "", client: client, tags: TemporaryTags())
+                        options: deployOptions
                     ) { _ in }
                 }
                 throw error
@@ -170,7 +173,13 @@ struct Deploy: Verb {
             // Validate all files before deploying any of them.
             let projects = try options.projects(console: console)
             do {
-                try await command.deploy(projects, with: client, from: docker, likeOriginal: likeOriginal)
+                try await command.deploy(
+                    projects,
+                    with: client,
+                    lookups: lookups,
+                    from: docker,
+                    likeOriginal: likeOriginal
+                )
             } catch {
                 throw Failure(error, offeringFixesOf: projects) ?? error
             }
@@ -180,24 +189,16 @@ struct Deploy: Verb {
     private func deploy(
         _ projects: [ComposeProject],
         with client: ClusterClient,
+        lookups: DeployLookups,
         from docker: DockerHost?,
         likeOriginal: Bool
     ) async throws {
-        let counter = ByteCounter(console: console, mode: progress.progress)
-        defer { counter.finish() }
-        let report: ClusterClient.ProgressHandler = { [console] event in
-            switch event {
-            case .message(let text): console.note(text.singleLine)
-            case .warning(let text): console.warn(text)
-            case .upload(let source, let sent, let total): counter.show("Uploading \(source)", sent, of: total)
-            case .status, .pull: break
-            }
-        }
+        let isBrief = !verbose && progress.progress != .plain
+        let display = UploadProgress(console: console, mode: progress.progress, isBrief: isBrief)
         func run(_ deployment: Deployment) async throws {
             guard !dry.dryRun else { return try await showPlan(of: deployment) }
             var deployment = deployment
-            try await deployment.upload(progress: report)
-            counter.finish()
+            try await deployment.upload(showing: display)
             try await follow(
                 verbose || likeOriginal ? progress.progress : progress.progress.brief,
                 creating: deployment.name,
@@ -208,8 +209,6 @@ struct Deploy: Verb {
             }
             if likeOriginal { try await reportApp(deployment.name) }
         }
-        let tags = TemporaryTags()
-        defer { tags.waitForRemoval() }
         var deployments: [Deployment] = []
         for project in projects {
             if !dry.dryRun, !likeOriginal {
@@ -218,24 +217,26 @@ struct Deploy: Verb {
                     "Deploying \(project.app.name) to \(try globals.endpoint().clusterName) from \(files)".singleLine
                 )
             }
-            var options = options(for: project.app.name, client: client, tags: tags)
+            var options = deployOptions
             options.isOriginalCreate = likeOriginal
             if let docker {
                 let deployment = try Deployment(
                     unprepared: project,
                     client: client,
                     options: options,
-                    progress: report
+                    progress: display.show
                 )
                 return try await DockerMove.perform(
                     deployment,
                     from: docker,
                     by: self,
-                    progress: report,
+                    progress: display,
                     deploy: run
                 )
             }
-            deployments.append(try await client.prepare(project, options: options, progress: report))
+            deployments.append(
+                try await client.prepare(project, options: options, lookups: lookups, progress: display.show)
+            )
         }
         if let open = deployments.flatMap(\.questions).nonEmpty, !dry.dryRun { throw DeployRefusal(questions: open) }
         for deployment in deployments { try await run(deployment) }
@@ -243,29 +244,23 @@ struct Deploy: Verb {
         try await up.followLogs(of: deployments.flatMap(\.targets), with: client, console: console)
     }
 
-    private func options(for app: String, client: ClusterClient, tags: TemporaryTags) -> DeployOptions {
-        var options = DeployOptions()
+    /// In a log, a builder's output is shown only if it fails.
+    private var builder: LocalBuilder? {
+        let isWatched = progress.progress == .plain || progress.progress == .auto && console.terminalSize() != nil
+        return noBuild ? nil : LocalBuilder(writesToStandardError: !globals.quiet && (verbose || isWatched))
+    }
+
+    private var deployOptions: DeployOptions {
+        var options = DeployOptions(builder: builder)
         up.apply(to: &options)
         options.expectedVersion = ifVersion
         options.backsUp = backup
         options.alwaysBuilds = build
-        let pusher = ImagePusher(
-            client: client,
-            app: app,
-            console: console,
-            progress: progress.progress,
-            isQuiet: globals.quiet
-                || !verbose
-                    && (progress.progress == .none || progress.progress == .auto && console.terminalSize() == nil),
-            isBrief: !verbose && progress.progress != .plain,
-            trustsBuilds: input.allow.contains(.unsafeBuild)
-        )
-        options.builds = noBuild ? .skip : .using { try await pusher.buildAndPush($0, platform: $1, tags: tags) }
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
         options.promotesFrom = promote
         options.repeatsAdvice = verbose || dry.dryRun
         options.acceptedRisks = Set(
-            DeployRisk.Kind.allCases.filter { yes && !$0.isLastingExposure || input.allow.contains(.risk($0)) }
+            DeployRisk.Kind.allCases.filter { yes && !$0.isExposure || input.allow.contains(.risk($0)) }
         )
         options.allowsEmptyVolumes = input.allow.contains(.emptyVolumes)
         options.onConflict = onConflict

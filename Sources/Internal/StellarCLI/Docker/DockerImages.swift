@@ -72,13 +72,12 @@ struct DockerImages {
             verb.console.note("Copying the image of \(users.map(\.key).joined(separator: ", "))")
             let archive = try host.export(id)
             try await verb.withCluster { [name = app.name] client in
-                let pusher = ImagePusher(
-                    client: client,
-                    app: name,
-                    console: verb.console,
-                    progress: verb.progress.progress
-                )
-                for user in users { _ = try await pusher.push(archive, as: user.value.nameOfCopy) }
+                let progress = UploadProgress(console: verb.console, mode: verb.progress.progress)
+                for copy in users.map(\.value.nameOfCopy) {
+                    _ = try await progress.during {
+                        try await client.push(archive, as: copy, for: name, progress: progress.show(image:))
+                    }
+                }
             }
         }
     }

@@ -42,7 +42,7 @@ final class DockerMove {
         _ deployment: Deployment,
         from host: DockerHost,
         by verb: Deploy,
-        progress: @escaping ClusterClient.ProgressHandler,
+        progress: UploadProgress,
         deploy: (Deployment) async throws -> Void
     ) async throws {
         var deployment = deployment
@@ -52,7 +52,7 @@ final class DockerMove {
             return move?.volumeIDs ?? []
         }
         guard let move, !verb.dry.dryRun else { return try await deploy(deployment) }
-        try await deployment.upload(progress: progress)
+        try await deployment.upload(showing: progress)
         try await move.images.fetch(from: move.host, by: verb)
         deployment.adopt(images: move.images.names, node: move.hostNode)
         try await move.run {

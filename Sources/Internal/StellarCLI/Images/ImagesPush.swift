@@ -50,24 +50,19 @@ struct ImagesPush: Verb {
             var status = stat()
             return stat(source + suffix, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         }
-        if isArchive {
-            let archive = try ImageArchive.open(source)
-            guard let name = name ?? archive.name else {
-                throw Failure("\(source) does not name its image; add --name NAME:TAG")
-            }
-            try await withPusher { try await $0.push(archive, as: name) }
-        } else {
-            let tool = try ImageTool.having(source)
-            try await withPusher { try await $0.push(source, of: tool, as: name ?? source) }
+        let archive = isArchive ? try await ImageArchive(path: source) : nil
+        guard let name = name ?? (isArchive ? archive?.name : source) else {
+            throw Failure("\(source) does not name its image; add --name NAME:TAG")
         }
-    }
-
-    private func withPusher(_ push: (ImagePusher) async throws -> PushResult) async throws {
-        try await withOneConnection { client in
+        let display = UploadProgress(console: console, mode: progress.progress)
+        try await withOneConnection { [source, app = app.nonEmpty] client in
             try await connect()
-            let result = try await push(
-                ImagePusher(client: client, app: app.nonEmpty, console: console, progress: progress.progress)
-            )
+            let result = try await display.during {
+                if let archive {
+                    return try await client.push(archive, as: name, for: app, progress: display.show(image:))
+                }
+                return try await client.push(localImage: source, as: name, for: app, progress: display.show(image:))
+            }
             render(result) { result.summary + "\n" }
         }
     }

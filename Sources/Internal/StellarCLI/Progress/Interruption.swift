@@ -9,6 +9,7 @@ import Synchronization
 enum Interruption {
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
     private static let isPending = Atomic(false)
+    private static let isCancelling = Atomic(false)
     private static let hidesCursor = Atomic(false)
     /// The address of the C string that the handler prints. It is never freed, because a handler may be reading it.
     private static let farewell = Atomic<UInt>(0)
@@ -50,18 +51,33 @@ enum Interruption {
         }
     }
 
-    /// Makes Ctrl-C print an error before it ends sctl, unless the signal is already handled or ignored.
+    /// Runs `work`, and cancels it at a signal that is not already handled or ignored.
     ///
-    /// - Returns: A function that undoes this.
-    static func explainDuringUpload() -> () -> Void {
-        let previous = signal(SIGINT) { number in
-            Interruption.write("\nError: the upload was interrupted; run the command again to resume\n")
-            signal(number, SIG_DFL)
-            raise(number)
+    /// If the work has not ended two seconds later, as while it waits for an answer, sctl exits anyway.
+    static func cancelling<Result: Sendable>(
+        _ work: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        _ = isCancelling.load(ordering: .relaxed)
+        signal(SIGALRM) { _ in _exit(SctlExit.interrupted.rawValue) }
+        let previous = signals.map { number in
+            let previous = signal(number) { _ in
+                if !Interruption.isCancelling.exchange(true, ordering: .relaxed) { alarm(2) }
+            }
+            // SIG_DFL is nil.
+            if previous != nil { signal(number, previous) }
+            return previous
         }
-        // SIG_DFL is nil.
-        if previous != nil { signal(SIGINT, previous) }
-        return { signal(SIGINT, previous) }
+        let task = Task { try await work() }
+        let watcher = Task {
+            while !isCancelling.load(ordering: .relaxed) { try await Task.sleep(for: .milliseconds(50)) }
+            task.cancel()
+        }
+        let result = await task.result
+        watcher.cancel()
+        for (number, handler) in zip(signals, previous) { signal(number, handler) }
+        guard isCancelling.exchange(false, ordering: .relaxed) else { return try result.get() }
+        alarm(0)
+        throw Failure("interrupted; run the command again to resume", status: .interrupted)
     }
 
     static func check() throws {

@@ -50,7 +50,7 @@ extension ProgressEvent {
             offset = pull.completedBytes
             total = pull.totalBytes
         case .message(let text), .warning(let text): message = text.singleLine
-        case .upload: break
+        case .upload, .image: break
         }
     }
 

@@ -113,7 +113,8 @@ struct Run: Verb {
         guard try await client.definition(of: selection.app).app.service(named: name) != nil else {
             throw Failure("\(fullName) is not deployed; to deploy it: \(Remedy("up", "-d", key))", status: .notFound)
         }
-        let options = try await client.addingRememberedFiles(to: LeadingOptions.current.projectOptions, in: ".")
+        var (options, lookups) = (LeadingOptions.current.projectOptions, DeployLookups(client: client))
+        try await lookups.addRememberedFiles(to: &options, in: ".")
         guard let missing = options.drafts.flatMap(\.diagnostics).filter(\.isAboutMissingFile).nonEmpty else { return }
         throw Failure(
             missing.map(\.description),

@@ -47,8 +47,10 @@ extension ImageExchange {
 
     package func versions(for start: ImagesPushStart, by requester: Requester) async throws -> ImagesVersionsResponse {
         let tag = try checkedTag(of: start, by: requester)
-        let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
         var response = ImagesVersionsResponse()
+        response.distantNodes = await cluster.nodes().contains(where: \.distance.isDistant)
+        guard start.padding.isEmpty else { return response }
+        let peers = PeerContent(exchange: self, image: tag, domain: tag.domain)
         for image in images(like: tag).prefix(Self.maximumVersions) {
             guard var version = try? await contents(of: image, peers: peers, isPatient: image.unpinned == tag)?.version
             else {

@@ -1,105 +1,105 @@
 import StellarAPI
-import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarTransfer
 
 /// The user's Docker, Podman or Buildah.
-struct ImageTool {
-    let program: Program
+struct ImageTool: Sendable {
+    /// A name to look up in `PATH`, or a path.
+    let program: String
     /// Whether the program is known to be Docker's own CLI. Podman is often installed under that name.
-    private var isDockerCLI = false
+    private(set) var isDockerCLI = false
     private var needsLoad = false
     /// The output of the tool's `version` command.
-    var versionText = ""
-    /// The description that ``having(_:)`` has read.
-    private(set) var inspected: (image: String, details: JSONNode)?
-    var isBuildah: Bool { program.name.hasSuffix("buildah") }
-    private var isDocker: Bool { program.name.hasSuffix("docker") }
+    private(set) var versionText = ""
+    var isBuildah: Bool { program.hasSuffix("buildah") }
+    private var isDocker: Bool { program.hasSuffix("docker") }
 
-    init(program: Program) { self.program = program }
+    init(program: String) { self.program = program }
 
-    /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
-    private static func installed() throws -> [Self] {
-        let names = environmentVariable("STELLAR_BUILDER").map { [$0] } ?? ["docker", "podman", "buildah"]
-        let tools = names.map(Program.init).filter(\.isInstalled).map { Self(program: $0) }
-        guard tools.isEmpty else { return tools }
-        guard names.count > 1 else { throw Failure("STELLAR_BUILDER is \(quoted(names[0])), which is not installed") }
+    /// The installed tools, in order of preference.
+    private static func installed(_ chosen: String?) throws -> [Self] {
+        let name = chosen ?? environmentVariable("STELLAR_BUILDER")
+        let names = name.map { [$0] } ?? ["docker", "podman", "buildah"]
+        if let tools = names.filter(LocalProgram.isInstalled).map(Self.init).nonEmpty { return tools }
+        if let name {
+            let setting = chosen == nil ? "STELLAR_BUILDER" : "the builder"
+            throw StellarError(.failedPrecondition, "\(setting) is \(quoted(name)), which is not installed")
+        }
         #if os(macOS)
         let advice = "install Docker Desktop, OrbStack or Podman Desktop"
         #else
         let advice = "install one, for example with: apt install buildah"
         #endif
-        throw Failure("this needs Docker, Podman or Buildah on this machine; \(advice)")
+        throw StellarError(.failedPrecondition, "this needs Docker, Podman or Buildah on this machine; \(advice)")
     }
 
     /// The first tool that works. Docker, for example, is often installed without a running daemon.
-    static func forBuilding() throws -> Self {
-        let tools = try installed()
-        // Docker's attestations differ in every build, so an unchanged image would get a new digest.
-        setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
-        // Otherwise buildx runs Git in the context, whose configuration can name programs.
-        setenv("BUILDX_GIT_INFO", "false", 1)
-        unsetenv("BUILDX_GIT_LABELS")
+    static func forBuilding(_ chosen: String?) async throws -> Self {
+        let tools = try installed(chosen)
         // `docker info` would start every plugin.
         for var tool in tools {
-            let result = try tool.program.output(of: ["version"], input: [], isQuiet: true)
-            guard result.status == 0 else { continue }
-            tool.versionText = result.output
-            tool.isDockerCLI = tool.isDocker && result.output.contains(" Context:")
-            tool.needsLoad = try tool.mayUseOtherBuilder()
-            try tool.removeLeftovers()
+            guard let version = try await LocalProgram.output(of: [tool.program, "version"]) else { continue }
+            tool.versionText = version
+            tool.isDockerCLI = tool.isDocker && version.contains(" Context:")
+            tool.needsLoad = try await tool.mayUseOtherBuilder()
             return tool
         }
-        let name = tools[0].program.name
-        throw Failure("\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah")
-    }
-
-    /// Removes the files and the temporary tag of each build during which sctl was killed. The files can include secrets.
-    private func removeLeftovers() throws {
-        let tags = ScratchDirectory.removeAbandoned().filter { $0.hasPrefix(TemporaryTags.prefix) }
-        if !tags.isEmpty { _ = try program.run(["rmi"] + tags, isQuiet: true) }
-    }
-
-    /// The first tool that has an image.
-    static func having(_ image: String) throws -> Self {
-        let tools = try installed()
-        for var tool in tools {
-            guard let details = try tool.inspect(image) else { continue }
-            tool.inspected = (image, details)
-            return tool
-        }
-        let names = tools.map(\.program.name).joined(separator: " or ")
-        throw Failure(
-            "\(quoted(image)) is not an archive, an OCI layout directory, or an image of \(names) on this machine",
-            status: .notFound
+        let name = tools[0].program
+        throw StellarError(
+            .failedPrecondition,
+            "\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah"
         )
     }
 
+    /// The first tool that has an image, and its description of the image.
+    static func having(_ image: String, _ chosen: String?) async throws -> (tool: Self, details: JSONNode) {
+        let tools = try installed(chosen)
+        for tool in tools {
+            if let details = try await tool.inspect(image) { return (tool, details) }
+        }
+        let names = tools.map(\.program).joined(separator: " or ")
+        throw StellarError(
+            .notFound,
+            "\(quoted(image)) is not an archive, an OCI layout directory, or an image of \(names) on this machine"
+        )
+    }
+
+    /// Runs the tool without any output, and returns whether it has succeeded.
+    func succeeds(_ arguments: [String]) async throws -> Bool {
+        try await LocalProgram.run([program] + arguments, output: .discarded, errors: .discarded)
+    }
+
     /// Whether `docker build` may leave the image in the cache of a buildx builder, unless it gets `--load`.
-    private func mayUseOtherBuilder() throws -> Bool {
+    private func mayUseOtherBuilder() async throws -> Bool {
         guard isDockerCLI else { return false }
         // Only this variable, or the alias of `docker buildx install`, selects another builder than the built-in one.
         let directory = environmentVariable("DOCKER_CONFIG")?.nonEmpty ?? "\(environmentVariable("HOME") ?? "")/.docker"
         let settings = try? ImageArchive.document(Data(contentsOf: URL(filePath: "\(directory)/config.json")))
         guard environmentVariable("BUILDX_BUILDER") != nil || settings?["aliases"] != nil else { return false }
         // The legacy builder rejects the flag. Asking takes almost as long as a cached build.
-        return try program.output(of: ["build", "--help"], input: [], isQuiet: true).output.contains("--load")
+        return try await LocalProgram.output(of: [program, "build", "--help"])?.contains("--load") == true
     }
 
-    /// Builds an image. The tool's output goes to stderr.
+    /// The arguments of env(1) for a build. Docker's attestations differ in every build, so an unchanged image would get a
+    /// new digest. For its Git information, buildx would run Git in the context, whose configuration can name programs.
+    private static let environment = [
+        "-u", "BUILDX_GIT_LABELS", "BUILDX_NO_DEFAULT_ATTESTATIONS=1", "BUILDX_GIT_INFO=false",
+    ]
+
+    /// Builds an image, and returns its ID, which identifies it even if another build moves its name.
     ///
     /// - Parameter usesLocalImages: Only Docker's built-in builder sees them.
-    /// - Parameter isChecked: Whether to use only the Dockerfile and images that ``checkMounts(of:platform:isQuiet:)`` saw.
+    /// - Parameter isChecked: Whether to use only the Dockerfile and images that ``checkMounts(of:platform:log:)`` saw.
     func build(
         _ service: ServiceBuild,
         tags: [String],
         platform: String,
         usesLocalImages: Bool,
         isChecked: Bool,
-        isQuiet: Bool
-    ) throws {
+        log: inout BuildLog
+    ) async throws -> String {
         let build = service.settings
         var arguments = ["build", "--platform=\(platform)"] + tags.map { "--tag=\($0)" }
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
@@ -122,29 +122,23 @@ struct ImageTool {
         // The cache of Buildah 1.28 misses changes in a mounted context.
         let mountsContext = build.additionalContexts.keys.contains { service.dockerfile?.contents.mounts($0) ?? true }
         if build.ignoresCache || mountsContext && !isDocker { arguments.append("--no-cache") }
-        let temporaryTag = tags.last { $0.hasPrefix(TemporaryTags.prefix) }
-        let isBuilt = try ScratchDirectory.with(note: temporaryTag ?? "") { directory in
+        return try await ScratchDirectory.during { directory in
             // Only this user can enter the directory.
             for (id, value) in service.secrets {
                 try Data(value).write(to: URL(filePath: "\(directory)/secret-\(id)"))
                 arguments.append("--secret=id=\(id),src=\(directory)/secret-\(id)")
             }
-            arguments +=
-                try fileOptions(for: service, in: directory, isChecked: isChecked)
-                + (isDockerCLI ? [] : policyOptions(in: directory))
-            arguments += ["--", build.context]
-            let command = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + [program.name] + arguments
-            guard isQuiet else { return try Program("env").run(command) }
-            // The tools' own --quiet also drops the output of a step that fails.
-            let log = "\(directory)/log"
-            if try Program("sh").run(["-c", #"exec env "$@" >"$0" 2>&1"#, log] + command) { return true }
-            _ = try Program("cat").run([log])
-            return false
-        }
-        guard isBuilt else {
-            throw Failure(
-                "\(program.name) could not build \(service.service) from \(build.context); nothing was deployed"
-            )
+            arguments += try fileOptions(for: service, in: directory, isChecked: isChecked)
+            if !isDockerCLI { arguments += try await policyOptions(in: directory) }
+            arguments += ["--iidfile=\(directory)/id", "--", build.context]
+            let environment = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + Self.environment
+            guard try await log.run(["env"] + environment + [program] + arguments) else {
+                let message =
+                    "\(program) could not build \(service.service) from \(build.context); nothing was deployed"
+                throw BuildError(service: service.service, description: message, log: log.lines)
+            }
+            let id = String(decoding: (try? FileBytes.read("\(directory)/id", limit: 100)) ?? [], as: UTF8.self)
+            return id.split(whereSeparator: \.isWhitespace).first.map(String.init) ?? tags[0]
         }
     }
 
@@ -174,16 +168,19 @@ struct ImageTool {
 
     /// Podman and Buildah accept any file as a base image, as in `FROM tarball:/backup.tar`. This returns the options for a copy
     /// of the user's policy that allows only registries and the image store (containers-policy.json(5)).
-    func policyOptions(in directory: String) throws -> [String] {
+    func policyOptions(in directory: String) async throws -> [String] {
         let option = "--signature-policy=\(directory)/policy.json"
-        guard try isBuildah || program.run(["build", option, "--help"], isQuiet: true) else { return [] }
+        if !isBuildah, try await !succeeds(["build", option, "--help"]) { return [] }
         let paths = ["\(environmentVariable("HOME") ?? "")/.config", "/etc", "/usr/share"].map {
             "\($0)/containers/policy.json"
         }
         let limit = 1 << 20
         guard let bytes = paths.lazy.compactMap({ try? FileBytes.read($0, limit: limit) }).first else { return [] }
         guard let policy = try? JSONReader.read(bytes, maximumSize: limit), let fallback = policy["default"] else {
-            throw Failure("containers/policy.json of \(program.name) is not valid; see: man containers-policy.json")
+            throw StellarError(
+                .failedPrecondition,
+                "containers/policy.json of \(program) is not valid; see: man containers-policy.json"
+            )
         }
         let transports = ["docker", "containers-storage"].map { name in
             var scopes = policy["transports"]?[name]?.objectMembers ?? []

@@ -1,6 +1,5 @@
 import NIOCore
 import NIOPosix
-import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -11,19 +10,48 @@ extension ImageTool {
     private struct Unsupported: Error {}
 
     /// The tool's description of an image; nil if it does not have the image.
-    func inspect(_ image: String) throws -> JSONNode? {
+    func inspect(_ image: String) async throws -> JSONNode? {
         let command = isBuildah ? ["inspect", "--type", "image"] : ["image", "inspect"]
-        let result = try program.output(of: command + [image], input: [], isQuiet: true)
-        guard result.status == 0, let node = try? ImageArchive.document(Data(result.output.utf8)) else { return nil }
+        guard let text = try await LocalProgram.output(of: [program] + command + [image]),
+            let node = try? ImageArchive.document(Data(text.utf8))
+        else { return nil }
         return node.arrayElements?.first ?? node
     }
 
-    /// Exports an image, without the parts that `versions` has.
-    func export(_ image: String, over versions: PushedVersions) async throws -> ImageArchive {
-        guard let details = try inspected?.image == image ? inspected?.details : inspect(image),
-            let id = (details["Id"] ?? details["FromImageID"])?.scalar
-        else {
-            throw Failure("\(program.name) cannot find the image \(image)")
+    /// Builds an image, and exports it without the parts that `versions` has.
+    ///
+    /// Docker's CLI takes a noticeable part of a small deploy to start, so it connects to Docker during the build.
+    ///
+    /// - Parameter build: Returns the image's ID.
+    func export(
+        named name: String,
+        over versions: () async throws -> PushedVersions,
+        after build: () async throws -> String
+    ) async throws -> (id: String, archive: ImageArchive) {
+        var id = ""
+        var archive: ImageArchive?
+        if isDockerCLI {
+            _ = try await LocalProgram.withSocket("sh", dialing("system"), killsAfterwards: true) { socket in
+                id = try await build()
+                let versions = try await versions()
+                archive = versions.image(withConfiguration: id)
+                guard archive == nil, try await Self.upgradeToGRPC(socket) else { return }
+                archive = await readContentStore(at: id, through: socket, over: versions)
+            }
+        } else {
+            id = try await build()
+            archive = try await versions().image(withConfiguration: id)
+        }
+        if let archive { return (id, archive) }
+        if let details = try await inspect(id) { return (id, try await export(id, details, over: versions())) }
+        // For a builder in a container, Docker's containerd image store uses another ID than buildx.
+        return (name, try await export(name, inspect(name), over: versions()))
+    }
+
+    /// Exports an image, given the result of ``inspect(_:)``, without the parts that `versions` has.
+    func export(_ image: String, _ details: JSONNode?, over versions: PushedVersions) async throws -> ImageArchive {
+        guard let details, let id = (details["Id"] ?? details["FromImageID"])?.scalar else {
+            throw StellarError(.notFound, "\(program) cannot find the image \(image)")
         }
         let digest = "sha256:" + id.trimmingPrefix("sha256:")
         if let same = versions.image(withConfiguration: digest) { return same }
@@ -38,23 +66,24 @@ extension ImageTool {
             } else if details["GraphDriver"]?["Data"]?.objectMembers == nil {
                 return try await readContentStore(at: digest, over: versions)
             }
-        } catch  where !(error is Failure) {
+        } catch {
             // None of the tools promises that its shortcut works.
+            try Task.checkCancellation()
         }
         return try await exportSaved(image, without: known, over: versions)
     }
 
     /// Unpacks the output of `docker save` as it arrives. This works with every tool, but reads all layers.
-    private func save(_ image: String, without known: [String]) throws -> [String: Data] {
-        try ScratchDirectory.with { directory in
+    private func save(_ image: String, without known: [String]) async throws -> [String: Data] {
+        try await ScratchDirectory.during { directory in
             let save = isBuildah ? ["push", "--quiet", image, "docker-archive:/dev/stdout"] : ["save", image]
             let unpack =
                 ["tar"] + ImageArchive.tarArguments(unpacking: "-", into: directory)
                 + known.map { "--exclude=\($0)*" }
-            let commands = [[program.name] + save, unpack].map { $0.map(\.shellQuoted).joined(separator: " ") }
+            let commands = [[program] + save, unpack].map { $0.map(\.shellQuoted).joined(separator: " ") }
             let script = commands.joined(separator: " | ") + " & trap 'kill $!' INT TERM HUP; wait $!"
-            guard try Program("sh").run(["-c", script]) else {
-                throw Failure("\(program.name) could not export \(image)")
+            guard try await LocalProgram.run(["sh", "-c", script]) else {
+                throw StellarError(.unknown, "\(program) could not export \(image)")
             }
             return try ImageArchive.files(in: directory)
         }
@@ -65,7 +94,7 @@ extension ImageTool {
         without known: [String],
         over versions: PushedVersions
     ) async throws -> ImageArchive {
-        let files = try save(image, without: known)
+        let files = try await save(image, without: known)
         // The node chooses among the platforms of an index.
         if let index = files["index.json"],
             let type = try ImageArchive.document(index)["manifests"]?.arrayElements?.first?["mediaType"]?.scalar,
@@ -81,7 +110,7 @@ extension ImageTool {
                 (try manifest.layer(at: $0), nil)
             }
         } catch let error as StellarError {
-            throw Failure("\(program.name) could not export \(image): \(error)")
+            throw StellarError(error.code, "\(program) could not export \(image): \(error)")
         }
     }
 
@@ -92,7 +121,7 @@ extension ImageTool {
         without known: [String],
         over versions: PushedVersions
     ) async throws -> ImageArchive {
-        let files = try ScratchDirectory.with { directory in
+        let files = try await ScratchDirectory.during { directory in
             try FileManager.default.createDirectory(
                 atPath: "\(directory)/blobs/sha256",
                 withIntermediateDirectories: true
@@ -102,7 +131,7 @@ extension ImageTool {
                 isBuildah
                 ? ["push", "--compression-format=gzip", "--compression-level=0", id, "oci:\(directory)"]
                 : ["save", "--format=oci-dir", "--uncompressed", "--output=\(directory)", id]
-            guard try program.run(arguments, isQuiet: true) else { throw Unsupported() }
+            guard try await succeeds(arguments) else { throw Unsupported() }
             return try ImageArchive.files(in: directory)
         }
         return try await image(from: files["index.json"] ?? Data(), over: versions) { digest in
@@ -129,27 +158,47 @@ extension ImageTool {
         for needsUpgrade in [true, false] where !isConnected {
             // The built-in builder has the name of the context.
             let command = needsUpgrade ? "system" : #"buildx --builder "$("$0" context show)""#
-            let script = #"exec 2>/dev/null; exec "$0" \#(command) dial-stdio"#
-            _ = try await LocalProgram.withSocket("sh", ["-c", script, program.name]) { socket in
-                if needsUpgrade, try await !NIOThreadPool.singleton.runIfActive({ Self.upgradeToGRPC(socket) }) {
-                    return
-                }
+            _ = try await LocalProgram.withSocket("sh", dialing(command)) { socket in
+                if needsUpgrade, try await !Self.upgradeToGRPC(socket) { return }
                 isConnected = true
-                var configuration = RPCClientConfiguration()
-                configuration.openSocket = { dup(socket) }
-                let client = RPCClient(address: .unix(path: program.name), configuration: configuration)
-                archive = try? await image(from: Self.blob(digest, from: client), over: versions) {
-                    try await Self.blob($0, from: client)
-                }
-                await client.close()
+                archive = await readContentStore(at: digest, through: socket, over: versions)
             }
         }
         guard let archive else { throw Unsupported() }
         return archive
     }
 
-    /// Switches a connection from Docker's API to BuildKit's (RFC 9110, section 7.8). Blocking.
-    private static func upgradeToGRPC(_ socket: CInt) -> Bool {
+    /// The arguments with which a shell connects its input and output to Docker.
+    private func dialing(_ command: String) -> [String] {
+        ["-c", #"exec 2>/dev/null; exec "$0" \#(command) dial-stdio"#, program]
+    }
+
+    private func readContentStore(
+        at digest: String,
+        through socket: CInt,
+        over versions: PushedVersions
+    ) async -> ImageArchive? {
+        var configuration = RPCClientConfiguration()
+        configuration.openSocket = { dup(socket) }
+        let client = RPCClient(address: .unix(path: program), configuration: configuration)
+        let archive = try? await image(from: Self.blob(digest, from: client), over: versions) {
+            try await Self.blob($0, from: client)
+        }
+        await client.close()
+        return archive
+    }
+
+    /// Switches a connection from Docker's API to BuildKit's (RFC 9110, section 7.8).
+    private static func upgradeToGRPC(_ socket: CInt) async throws -> Bool {
+        try await withTaskCancellationHandler {
+            try await NIOThreadPool.singleton.runIfActive { requestUpgrade(on: socket) }
+        } onCancel: {
+            shutdown(socket, CInt(SHUT_RDWR))
+        }
+    }
+
+    /// Blocking.
+    private static func requestUpgrade(on socket: CInt) -> Bool {
         let request =
             "POST /grpc HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 0\r\n\r\n"
         _ = try? FileBytes.write(Array(request.utf8), to: socket)

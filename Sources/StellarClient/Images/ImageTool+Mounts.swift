@@ -1,4 +1,3 @@
-import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
@@ -19,7 +18,7 @@ extension ImageTool {
     /// Pulls the images of a build, and checks that its mounts stay inside its inputs. The build must then pull nothing.
     ///
     /// - Throws: `DockerfileAccess.Doubt` if they may not.
-    func checkMounts(of build: ServiceBuild, platform: String, isQuiet: Bool) throws {
+    func checkMounts(of build: ServiceBuild, platform: String, log: inout BuildLog) async throws {
         guard let file = build.dockerfile?.contents else {
             throw DockerfileAccess.Doubt("its Dockerfile is missing or too large")
         }
@@ -31,11 +30,11 @@ extension ImageTool {
             }
         }
         for image in access.images.union(build.contextImages).sorted() {
-            let details = try configuration(
+            let details = try await configuration(
                 of: image,
                 platform: platform,
                 pulls: build.settings.pullsBaseImages,
-                isQuiet: isQuiet
+                log: &log
             )
             guard details["config"]?["OnBuild"]?.arrayElements?.isEmpty ?? true else {
                 throw DockerfileAccess.Doubt("the image \(image) has ONBUILD instructions")
@@ -56,22 +55,28 @@ extension ImageTool {
         }
     }
 
-    private func configuration(of image: String, platform: String, pulls: Bool, isQuiet: Bool) throws -> JSONNode {
+    private func configuration(
+        of image: String,
+        platform: String,
+        pulls: Bool,
+        log: inout BuildLog
+    ) async throws -> JSONNode {
         // Podman does not show ONBUILD, but shares its images with Buildah.
-        let buildah = isBuildah ? self : ImageTool(program: Program("buildah"))
-        guard buildah.program.isInstalled, !versionText.contains("Server:") else {
+        let buildah = isBuildah ? self : ImageTool(program: "buildah")
+        guard LocalProgram.isInstalled(buildah.program), !versionText.contains("Server:") else {
             throw DockerfileAccess.Doubt("checking its base images needs Buildah beside a local Podman")
         }
-        func stored() throws -> JSONNode? {
-            let details = try buildah.inspect(image)?["Docker"]
+        func stored() async throws -> JSONNode? {
+            let details = try await buildah.inspect(image)?["Docker"]
             return details?["architecture"]?.scalar == platform.pathParts.dropFirst().first ? details : nil
         }
-        if !pulls, let details = try stored() { return details }
-        let isPulled = try ScratchDirectory.with { directory in
-            let options = try buildah.policyOptions(in: directory) + (isQuiet ? ["--quiet"] : [])
-            return try buildah.program.run(["pull", "--policy=always", "--platform=\(platform)"] + options + [image])
+        if !pulls, let details = try await stored() { return details }
+        let isPulled = try await ScratchDirectory.during { directory in
+            let options =
+                try await ["--policy=always", "--platform=\(platform)"] + buildah.policyOptions(in: directory)
+            return try await log.run([buildah.program, "pull"] + options + [image])
         }
-        guard isPulled, let details = try stored() else {
+        guard isPulled, let details = try await stored() else {
             throw DockerfileAccess.Doubt("the image \(image) could not be pulled for \(platform)")
         }
         return details
