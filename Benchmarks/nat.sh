@@ -56,7 +56,7 @@ sees_all() { sctl "$1" cluster nodes --output json | jq -e "map(select(.node.sta
 settle() { for number in $(seq "$nodes"); do wait_for 300 "h$number" sees_all "$number"; done; }
 
 # receiver FIELD: prints a field of h4, as h3 lists it. All measured traffic goes from h3 to h4.
-receiver() { sctl 3 cluster nodes --output json | jq -er ".[].node | select(.id == \"h4\").$1"; }
+receiver() { sctl 3 cluster nodes --output json | jq -er ".[].node | select(.name == \"h4\").$1"; }
 
 # Prints the bytes that each hidden host has sent and received through its NAT, one host per line.
 uplink_bytes() {

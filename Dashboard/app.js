@@ -81,12 +81,12 @@ function rollout(app) {
 
 function charts(name, versions) {
   const { value, error } = load(path`/v1/apps/${name}/metrics?range=${range}`, { seconds: 5 });
-  const marks = versions.map(version => ({ time: new Date(version.created_at) / 1000, label: `v${version.number}` }))
+  const marks = versions.map(version => ({ time: new Date(version.created_at) / 1000, label: `v${version.version}` }))
     .filter(mark => mark.time > Date.now() / 1000 - (range === 'day' ? 86400 : 3600));
   const choice = (id, label) => h('button', { 'aria-pressed': String(range === id), onclick() { range = id; redraw(); } }, label);
   return card('Metrics',
     [
-      value?.missing.length > 0 && h('span.muted', `No data from ${value.missing.join(', ')}`),
+      value?.missing_nodes.length > 0 && h('span.muted', `No data from ${value.missing_nodes.map(node => node.name).join(', ')}`),
       h('div.segments', choice('hour', '1 hour'), choice('day', '24 hours')),
     ],
     value?.points.length
@@ -146,7 +146,7 @@ function jobs(app) {
       run ? [status({ tone, label: capitalize(run.state) }), h('div.note', ago(run.started_at), run.reason && ` · ${run.reason}`)] : 'Never',
       !job.next_run ? '–' : wait > 0 ? `in ${duration(wait)}` : 'due',
       h('span.tools',
-        run && h('a.button', { href: path`#/logs/${job.name}/${run.number}`, 'aria-label': `Logs of ${job.name}` }, 'Logs'),
+        run && h('a.button', { href: path`#/logs/${job.name}/${run.run}`, 'aria-label': `Logs of ${job.name}` }, 'Logs'),
         job.node && canChange(app) && action({
           label: 'Run',
           title: `Run ${job.name}`,
@@ -161,8 +161,8 @@ function jobs(app) {
 
 function volumes(app) {
   const tones = { primary: 'ok', copy: 'idle', new: 'info', diverged: 'warning', unreachable: 'unknown' };
-  const rows = state.volumes.filter(volume => volume.volume.startsWith(`${app}.`)).map(volume => [
-    h('b', volume.volume),
+  const rows = state.volumes.filter(volume => volume.name.startsWith(`${app}.`)).map(volume => [
+    h('b', volume.name),
     volume.node,
     status({ tone: tones[volume.role] ?? 'critical', label: capitalize(volume.role) }),
     volume.updated_at ? ago(volume.updated_at) : '–',
@@ -175,7 +175,7 @@ function history(app, versions) {
   const current = versions.find(version => version.current);
   const rows = versions.map(version => h('li.version',
     h('div.line',
-      h('b', `v${version.number}`),
+      h('b', `v${version.version}`),
       version.commit && h('code', { title: `Git commit ${version.commit}` }, version.commit.replace(/^(\w{7})\w*/, '$1')),
       version.current && h('span.tag.current', 'current'),
       version.failure && h('span.tag', 'failed'),
@@ -184,11 +184,11 @@ function history(app, versions) {
       h('span.grow.muted', `${version.command} · `, ago(version.created_at)),
       version.id !== current?.id && !version.failure && !version.image_missing && canChange(app) && action({
         label: 'Roll back',
-        title: `Roll back ${app} to v${version.number}`,
+        title: `Roll back ${app} to v${version.version}`,
         text: 'This deploys the settings and images of that version. Data in volumes does not change.',
         url: path`/v1/apps/${app}/rollback`,
         body: { version: version.id },
-        done: `Rolled back ${app} to v${version.number}.`,
+        done: `Rolled back ${app} to v${version.version}.`,
       })),
     version.subject && h('div.note', version.author ? `${version.subject} (${version.author})` : version.subject),
     version.failure && h('div.note', version.failure),

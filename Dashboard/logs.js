@@ -24,7 +24,7 @@ async function read(url, isEndless) {
     const warnings = new Set();
     try {
       await readEvents(url, signal, (name, data) => {
-        if (name === 'warning') warnings.add(data);
+        if (name === 'missing') for (const node of data.missing_nodes) warnings.add(`Lines from ${node.name} are missing: ${node.reason}`);
         if (name === 'lines') lines.push(...data);
         lines.splice(0, lines.length - KEPT_LINES);
         Object.assign(view, { lines, warnings });
@@ -56,8 +56,8 @@ function sourcePicker(apps, name) {
   const option = value => h('option', { value, selected: value === name }, value);
   const groups = apps.map(app => {
     const isChosen = name.split('.')[0] === app.name;
-    const replicas = isChosen ? [name, ...app.services.map(replica => replica.name)] : [];
-    return h('optgroup', { label: app.name }, [...new Set([app.name, ...app.services.map(serviceOf), ...replicas])].sort().map(option));
+    const replicas = isChosen ? [name, ...app.replicas.map(replica => replica.name)] : [];
+    return h('optgroup', { label: app.name }, [...new Set([app.name, ...app.replicas.map(serviceOf), ...replicas])].sort().map(option));
   });
   return h('select', { 'aria-label': 'App, service or replica', onchange: event => (location.hash = path`#/logs/${event.target.value}`) }, groups);
 }
@@ -76,10 +76,10 @@ export function logsPage(chosen, run) {
 
   const search = view.search.toLowerCase();
   const matches = search ? view.lines.filter(line => line.text.toLowerCase().includes(search)) : view.lines;
-  const replicas = [...new Set(view.lines.map(line => line.replica))].sort();
+  const replicas = [...new Set(view.lines.map(line => line.name))].sort();
   const rows = matches.slice(-SHOWN_LINES).map(line => h('div.entry',
     h('time.muted', line.time && new Date(line.time).toLocaleTimeString([], { hourCycle: 'h23' })),
-    h('span', { class: `source${replicas.indexOf(line.replica) % 5}`, title: line.node }, label(line.replica)),
+    h('span', { class: `source${replicas.indexOf(line.name) % 5}`, title: line.node }, label(line.name)),
     h('span.text', highlight(plain(line.text), search))));
   if (view.follows) queueMicrotask(() => document.querySelector('.log')?.scrollTo(0, 1e9));
 

@@ -34,14 +34,14 @@ function rows() {
   return sortedNodes().map(node => {
     const health = healthOf(node)?.health;
     return [
-      [h('b', node.id), node.id === state.session.node && h('span.tag', 'this view'), addresses(node)],
+      [h('b', node.name), node.name === state.session.node && h('span.tag', 'this view'), addresses(node)],
       [
         status(nodeStatus(node)),
         Boolean(node.connection) && h('div.note', node.connection === 'direct' ? 'Connected directly' : `Connected ${node.connection}`),
         node.status !== 'alive' && Boolean(node.last_seen) && h('div.note', 'Last seen ', ago(node.last_seen)),
         health?.problems.map(text => h('div.note', text)),
       ],
-      replicas.get(node.id)?.length ?? 0,
+      replicas.get(node.name)?.length ?? 0,
       health?.cpus ?? '–',
       meter('Memory', health?.memory_used, health?.memory_total),
       meter('Disk', health?.disk_total - health?.disk_free, health?.disk_total),
@@ -60,17 +60,17 @@ function addresses(node) {
 const maintenance = node => action(node.scheduling
   ? {
     label: 'Uncordon',
-    title: `Uncordon ${node.id}`,
+    title: `Uncordon ${node.name}`,
     text: 'New replicas can be scheduled on this node again.',
-    url: path`/v1/nodes/${node.id}/uncordon`,
-    done: `${node.id} can get replicas again.`,
+    url: path`/v1/nodes/${node.name}/uncordon`,
+    done: `${node.name} can get replicas again.`,
   }
   : {
     label: 'Drain',
-    title: `Drain ${node.id}`,
+    title: `Drain ${node.name}`,
     text: 'Its replicas move to other nodes, and it gets no new ones. Replicas that are pinned or have volumes stay.',
-    url: path`/v1/nodes/${node.id}/drain`,
-    done: `${node.id} is draining.`,
+    url: path`/v1/nodes/${node.name}/drain`,
+    done: `${node.name} is draining.`,
   });
 
 function waitingHosts() {
@@ -94,17 +94,17 @@ function connectivity() {
   const mark = (tone, title) => h('span.link', { class: tone, role: 'img', 'aria-label': LINKS[tone].label, title }, LINKS[tone].symbol);
   const rows = nodes.map(from => {
     const health = healthOf(from)?.health;
-    const cells = nodes.map(({ id }) => {
-      if (id === from.id) return h('td');
+    const cells = nodes.map(({ name: id }) => {
+      if (id === from.name) return h('td');
       const tone = !health ? 'unknown' : !health.peers?.includes(id) ? 'critical' : health.indirect_peers?.includes(id) ? 'warning' : 'ok';
-      return h('td', mark(tone, `${from.id} → ${id}: ${LINKS[tone].label}`));
+      return h('td', mark(tone, `${from.name} → ${id}: ${LINKS[tone].label}`));
     });
-    return h('tr', h('th', { scope: 'row' }, from.id), cells);
+    return h('tr', h('th', { scope: 'row' }, from.name), cells);
   });
   return card('Connectivity', h('span.muted', 'Each row shows the view from that node'),
     h('div.scroll', { tabindex: 0, role: 'region', 'aria-label': 'Connectivity matrix' },
       h('table.matrix', { class: nodes.length > 6 && 'dense' },
-        h('thead', h('tr', h('td'), nodes.map(node => h('th', { scope: 'col' }, h('span', node.id))))),
+        h('thead', h('tr', h('td'), nodes.map(node => h('th', { scope: 'col' }, h('span', node.name))))),
         h('tbody', rows))),
     h('footer.muted', Object.entries(LINKS).map(([tone, { symbol, label }]) =>
       h('span.legend', h('span.link', { class: tone, 'aria-hidden': 'true' }, symbol), label))));

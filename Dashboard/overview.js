@@ -11,7 +11,7 @@ import {
 export function problems() {
   const ofNodes = state.health.flatMap(({ node, health }) => {
     const texts = node.status === 'unreachable' ? ['its API does not respond'] : health?.problems ?? [];
-    return texts.map(text => ({ kind: 'node', severity: 'warning', summary: `${node.id}: ${text}` }));
+    return texts.map(text => ({ kind: 'node', severity: 'warning', summary: `${node.name}: ${text}` }));
   });
   const waiting = state.admission.map(host => ({ kind: 'node', severity: 'warning', summary: `${host.name} is waiting to join the cluster.` }));
   const failed = Object.entries(state.failures).map(([list, message]) =>
@@ -53,7 +53,7 @@ function apps() {
 function nodes() {
   const rows = sortedNodes().slice(0, 8).map(node => {
     const health = healthOf(node)?.health;
-    return [h('b', node.id), status(nodeStatus(node)), meter('Memory', health?.memory_used, health?.memory_total)];
+    return [h('b', node.name), status(nodeStatus(node)), meter('Memory', health?.memory_used, health?.memory_total)];
   });
   return card('Nodes', h('a', { href: '#/nodes' }, `All ${count(state.nodes.length, 'node')}`), table(['Name', 'Status', 'Memory'], rows));
 }
@@ -68,6 +68,6 @@ function activity() {
     return lines.slice(-8).reverse();
   }
   const { value: events = [] } = load(url, { seconds: 30, live: true, read });
-  const rows = events.map(event => h('li', h('span.grow.clip', { title: event.text }, h('b', event.replica), ' ', event.text), h('span.muted', ago(event.time))));
+  const rows = events.map(event => h('li', h('span.grow.clip', { title: event.text }, h('b', event.name), ' ', event.text), h('span.muted', ago(event.time))));
   return card('Recent activity', null, rows.length ? h('ul.rows.compact', rows) : empty('Nothing has happened yet.'));
 }

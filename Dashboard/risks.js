@@ -22,14 +22,14 @@ export function risksPage() {
   const order = Object.keys(EFFECTS);
   const risks = [...state.risks, ...images].sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
   const cards = sortedNodes().filter(node => !['dead', 'left'].includes(node.status)).map(node => {
-    const rows = risks.filter(risk => risk.node === node.id).map(risk =>
+    const rows = risks.filter(risk => risk.node === node.name).map(risk =>
       [h('b', risk.effect === 'image' ? risk.subject : appLink(risk.subject)), status(EFFECTS[risk.effect]), h('span.muted', risk.detail)]);
-    return h('div.risks', card(`If ${node.id} dies`, null, rows.length
+    return h('div.risks', card(`If ${node.name} dies`, null, rows.length
       ? table(['Name', 'Effect', '~Why'], rows)
       : empty('No running service or data depends on this node alone.')));
   });
   const volumes = state.volumes.filter(volume => !['copy', 'diverged', 'new'].includes(volume.role)).map(volume =>
-    [h('b', appLink(volume.volume)), status(EFFECTS[volume.last_backup ? 'stale' : 'lost']), lastBackup(volume)]);
+    [h('b', appLink(volume.name)), status(EFFECTS[volume.last_backup ? 'stale' : 'lost']), lastBackup(volume)]);
   const hasBackups = state.volumes.some(volume => volume.last_backup);
   const backups = risks.filter(risk => !risk.node).map(risk => h('div.risks',
     card('If all nodes die', null, empty(risk.detail), hasBackups && table(['Volume', 'Effect', 'Last backup'], volumes))));

@@ -65,18 +65,17 @@ export function nodeStatus(node) {
   return node.scheduling ? { tone: 'info', label: capitalize(node.scheduling) } : { tone: 'ok', label: 'Up' };
 }
 
-export const healthOf = node => state.health.find(item => item.node.id === node.id);
-export const sortedNodes = () => state.nodes.toSorted((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
+export const healthOf = node => state.health.find(item => item.node.name === node.name);
+export const sortedNodes = () => state.nodes.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 export const serviceOf = replica => replica.name.split('.').slice(0, 2).join('.');
 
 /** An app's replicas, without its jobs. */
-export const replicasOf = app =>
-  app.services.filter(replica => !state.jobs.some(job => job.name === serviceOf(replica) && job.trigger !== 'pre_start'));
+export const replicasOf = app => app.replicas.filter(replica => replica.kind !== 'job');
 
 export function replicaStatus({ status: { state: phase, health } }) {
   if (phase === 'unknown') return { tone: 'unknown', label: 'Unknown' };
   if (phase === 'failed' || phase === 'restarting') return { tone: 'critical', label: capitalize(phase) };
-  if (phase === 'stopped') return { tone: 'idle', label: 'Completed' };
+  if (['completed', 'scheduled', 'idle'].includes(phase)) return { tone: 'idle', label: capitalize(phase) };
   if (phase !== 'running') return { tone: 'info', label: capitalize(phase) };
   if (health === 'unhealthy') return { tone: 'critical', label: 'Unhealthy' };
   return health === 'starting' ? { tone: 'info', label: 'Starting' } : { tone: 'ok', label: health ? 'Healthy' : 'Running' };
@@ -90,9 +89,9 @@ export function updateLabel(app) {
 
 export function appStatus(app) {
   const alert = state.alerts.find(alert => alert.app === app.name);
-  if (!app.services.length) return { tone: 'idle', label: 'Stopped' };
+  if (!app.replicas.length) return { tone: 'idle', label: 'Stopped' };
   if (app.state === 'updating') return { tone: app.failure || app.waiting_for_node ? 'warning' : 'info', label: updateLabel(app) };
-  if (app.services.every(replica => replica.status.state === 'unknown')) return { tone: 'unknown', label: 'Unknown' };
+  if (app.replicas.every(replica => replica.status.state === 'unknown')) return { tone: 'unknown', label: 'Unknown' };
   if (alert) return { tone: alert.severity, label: { critical: 'Failing', warning: 'Needs attention', info: 'Starting' }[alert.severity] };
   const isComplete = replicasOf(app).every(replica => ['ok', 'idle'].includes(replicaStatus(replica).tone));
   return { tone: app.status === 'running' ? 'ok' : isComplete && !app.recent_errors ? 'idle' : 'warning', label: capitalize(app.status ?? '') };
@@ -112,7 +111,7 @@ export function squares(replicas) {
 
 /** Links to the URLs that the proxy serves for an app. */
 export function urls(app) {
-  const all = new Set(app.services.flatMap(replica => replica.endpoints).map(endpoint => endpoint.url));
+  const all = new Set(app.replicas.flatMap(replica => replica.endpoints).map(endpoint => endpoint.url));
   return [...all].filter(text => /^https?:/.test(text) && URL.canParse(text)).map(text => {
     const url = new URL(text);
     url.port = state.proxy[0]?.[url.protocol === 'https:' ? 'https_port' : 'http_port'] ?? '';

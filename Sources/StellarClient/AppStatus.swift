@@ -1,365 +1,181 @@
-package import StellarAPI
+import StellarAPI
 public import StellarCore
 public import StellarPlatform
-import SwiftProtobuf
 
-/// An app and the states of its replicas.
-public struct AppStatus: Sendable, Hashable, Codable {
-    /// One copy of a service, as its node last reported it.
-    public struct Replica: Sendable, Hashable, Codable {
+/// An app and the states of its replicas, as in `sctl ls`.
+public struct AppStatus: ClusterResult {
+    /// One copy of a service, or a job, as its node last reported it.
+    public struct Replica: ClusterResult {
         /// The app, the service and the number of the replica.
-        public var id: ContainerID
+        public var id: ContainerID { document["name"].replica }
+        /// Whether it belongs to a job. A job that has failed is run again, not restarted.
+        public var isJob: Bool { document["kind"].text == "job" }
         /// The node's name.
-        public var node: String
+        public var node: String { document["node"].text }
         /// The image's reference.
-        public var image: String
-        /// The state; nil if it is unknown, because the node is unavailable or cannot report it.
-        public var state: ReplicaState?
+        public var image: String { document["image"].text }
+        /// The state; nil if its node is unavailable or cannot report it. `stopped` stands for completed, scheduled and idle.
+        public var state: ReplicaState? {
+            RestingState(rawValue: status["state"].text) == nil ? status["state"].word() : .stopped
+        }
         /// The result of its health check; nil if it has none.
-        public var health: Health?
+        public var health: Health? { status["health"].word() }
         /// Why it is not running, or the output of its last failed check.
-        public var reason: String?
+        public var reason: String? { status["reason"].string ?? status["health_reason"].string }
         /// Its address in the cluster's network, if it has one.
-        public var address: IPv4Address?
+        public var address: IPv4Address? { IPv4Address(status["address"].text) }
         /// When its process started, to the second.
-        public var startTime: Date?
+        public var startTime: Date? { status["started_at"].date }
         /// The number of automatic restarts on its current node.
-        public var restarts: Int
+        public var restarts: Int { status["restarts"].int ?? 0 }
         /// The digest that the image's tag was resolved to.
-        public var imageDigest: String?
+        public var imageDigest: String? { document["image_digest"].string }
         /// The ID of its process on the node.
-        public var processID: Int?
+        public var processID: Int? { status["pid"].int }
         /// Its URLs, without the port. See ``ClusterClient/proxyPorts()``.
-        public var urls: [String] = []
-        /// When its node was last known to be alive, if the node is unavailable.
-        public var nodeLastSeen: Date?
+        public var urls: [String] { document["endpoints"].elements.compactMap { $0["url"].string } }
+        /// When its node was last known to be alive.
+        public var nodeLastSeen: Date? { status["node_last_seen"].date }
         /// Warnings about its volumes.
-        public var volumeProblems: [String] = []
+        public var volumeProblems: [String] { status["volume_problems"].strings }
         /// Whether it still runs the previous version during a rolling update.
-        public var isOutdated = false
+        public var isOutdated: Bool { status["former"].isTrue }
         /// The node that it last moved from.
-        public var previousNode: String?
+        public var previousNode: String? { status["moved_from"].string }
         /// Why it last moved.
-        public var moveReason: String?
+        public var moveReason: String? { status["moved_because"].string }
         /// When it last moved.
-        public var moveTime: Date?
+        public var moveTime: Date? { status["moved_at"].date }
         /// Whether it is running, and passes its health check if it has one.
         public var isReady: Bool { state == .running && health ?? .healthy == .healthy }
+        private var status: ResultDocument { document["status"] }
 
-        fileprivate init?(_ service: RuntimeService) {
-            guard let id = ContainerID(service.name) else { return nil }
-            self.id = id
-            node = service.node
-            image = service.image
-            state = service.status.isNodeUnavailable ? nil : service.status.replicaState
-            health = service.status.replicaHealth
-            reason = service.status.reason.nonEmpty ?? service.status.healthReason.nonEmpty
-            address = IPv4Address(service.status.address)
-            startTime = service.status.hasStartedAt ? service.status.startedAt.date : nil
-            restarts = Int(service.status.restarts)
-            imageDigest = service.imageDigest.nonEmpty
-            processID = service.status.pid == 0 ? nil : Int(service.status.pid)
-            urls = service.endpoints.compactMap { $0.url(at: nil) }
-            nodeLastSeen = service.status.hasNodeLastSeen ? service.status.nodeLastSeen.date : nil
-            volumeProblems = service.status.volumeProblems
-            isOutdated = service.status.former
-            previousNode = service.status.movedFrom.nonEmpty
-            moveReason = service.status.movedBecause.nonEmpty
-            moveTime = service.status.hasMovedAt ? service.status.movedAt.date : nil
-        }
-
-        /// Creates a value, as for a test.
-        public init(
-            id: ContainerID,
-            node: String,
-            image: String,
-            state: ReplicaState? = nil,
-            health: Health? = nil,
-            reason: String? = nil,
-            address: IPv4Address? = nil,
-            startTime: Date? = nil,
-            restarts: Int
-        ) {
-            self.id = id
-            self.node = node
-            self.image = image
-            self.state = state
-            self.health = health
-            self.reason = reason
-            self.address = address
-            self.startTime = startTime
-            self.restarts = restarts
-        }
+        /// The result as JSON.
+        public let document: ResultDocument
+        /// Creates a result from its JSON.
+        public init(document: ResultDocument) { self.document = document }
+        /// Whether a document is of this type.
+        public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "status") }
     }
 
     /// How and why a deploy or a rollback failed.
-    public struct Failure: Sendable, Hashable, Codable {
+    public struct Failure: ClusterResult {
         /// ``DeployError/Outcome/rolledBack`` or ``DeployError/Outcome/stopped``.
-        public var outcome: DeployError.Outcome
+        public var outcome: DeployError.Outcome { document["outcome"].word() ?? .failed }
         /// An explanation for the user.
-        public var reason: String
+        public var reason: String { document["reason"].text }
 
-        /// Creates a value, as for a test.
-        public init(outcome: DeployError.Outcome, reason: String) {
-            self.outcome = outcome
-            self.reason = reason
-        }
+        /// The result as JSON.
+        public let document: ResultDocument
+        /// Creates a result from its JSON.
+        public init(document: ResultDocument) { self.document = document }
+        /// Whether a document is of this type.
+        public static func accepts(_ document: ResultDocument) -> Bool { document.has("outcome") }
     }
 
     /// The app's name.
-    public var name: String
+    public var name: String { document["name"].text }
+    /// The number of its current version; nil while its first deploy is pulling images.
+    public var version: Int? { document["version"].int }
     /// The status in one line, such as `running` or `2 of 3 running, 1 unhealthy`.
-    public var summary: String
+    public var summary: String { document["status"].text }
     /// The replicas, sorted by ID. A stopped app has none.
-    public var replicas: [Replica]
+    public var replicas: [Replica] { (document["replicas"].results() as [Replica]).sorted { $0.id < $1.id } }
     /// The state of the whole app.
-    public var state: AppState
+    public var state: AppState { document["state"].word() ?? .unready }
     /// The failure of the latest deploy or rollback. While the app is still updating, the outcome is not final.
-    public var failure: Failure?
+    public var failure: Failure? { document.has("failure") ? Failure(document: document["failure"]) : nil }
     /// Whether the app's update continues when a node is back.
-    public var isWaitingForNode = false
+    public var isWaitingForNode: Bool { document["waiting_for_node"].isTrue }
     /// When the app was first deployed.
-    public var creationTime: Date?
+    public var creationTime: Date? { document["created_at"].date }
     /// The services whose tags now name another image than the one that they run.
-    public var imageUpdates: [String] = []
+    public var imageUpdates: [String] { document["image_updates"].strings }
     /// The share of requests that got a server error (5xx) in the last five minutes, from 0 to 1.
-    public var errorRate = 0.0
-    package var source = SourceMessage(ApplicationApp())
-
-    private enum CodingKeys: CodingKey {
-        case name, summary, replicas, state, failure, isWaitingForNode, creationTime, imageUpdates, errorRate
+    public var errorRate: Double {
+        min(Double(document["recent_errors"].int ?? 0) / Double(max(document["recent_requests"].int ?? 0, 1)), 1)
     }
 
-    init(_ app: ApplicationApp) {
-        name = app.name
-        summary = app.statusSummary
-        replicas = app.services.compactMap(Replica.init).sorted { $0.id < $1.id }
-        state = app.state
-        failure = app.hasFailure ? Failure(outcome: .init(app.failure.outcome), reason: app.failure.reason) : nil
-        isWaitingForNode = app.waitingForNode
-        creationTime = app.hasCreatedAt ? app.createdAt.date : nil
-        imageUpdates = app.imageUpdates
-        errorRate = app.errorRate
-        source = SourceMessage(app)
-    }
-
-    /// Creates a value, as for a test.
-    public init(
-        name: String,
-        summary: String,
-        replicas: [Replica] = [],
-        state: AppState,
-        failure: Failure? = nil
-    ) {
-        self.name = name
-        self.summary = summary
-        self.replicas = replicas
-        self.state = state
-        self.failure = failure
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "state", "replicas") }
 }
 
-/// A version in an app's history.
-public struct AppRevision: Sendable, Hashable, Codable {
+/// A version in an app's history, as in `sctl history`.
+public struct AppRevision: ClusterResult {
     /// Counts the app's versions from 1.
-    public var number: Int
+    public var number: Int { document["version"].int ?? 0 }
     /// When the version was created.
-    public var time: Date
+    public var time: Date { document["created_at"].time }
     /// The command that created it, such as `deploy by alice`.
-    public var command: String
+    public var command: String { document["command"].text }
     /// The differences from the version that it replaced, one line for each service.
-    public var changes: [String]
+    public var changes: [String] { document["changes"].strings }
     /// Whether this is the version that should be running now.
-    public var isCurrent: Bool
+    public var isCurrent: Bool { document["current"].isTrue }
     /// Why it was rolled back or abandoned; nil if it was not.
-    public var failure: String?
+    public var failure: String? { document["failure"].string }
     /// A hash of the settings and images. A rollback has the ID of the version that it returned to.
-    public var id = ""
+    public var id: String { document["id"].text }
     /// The node that ran the command.
-    public var node = ""
+    public var node: String { document["node"].text }
     /// The settings that differ from the version that it replaced.
-    public var changedFields: [DeployPlan.Change] = []
+    public var changedFields: [DeployPlan.Change] { document["diff"].results() }
     /// Whether one of its images has been removed, which prevents a rollback to it.
-    public var isImageMissing = false
+    public var isImageMissing: Bool { document["image_missing"].isTrue }
     /// Whether a concurrent command displaced it, for example during a network partition.
-    public var isLost = false
+    public var isLost: Bool { document["lost"].isTrue }
     /// The hash of its Git commit, followed by `-dirty` if tracked files had uncommitted changes; nil if unknown.
-    public var commit: String?
+    public var commit: String? { document["commit"].string }
     /// The first line of the commit's message; nil if unknown, or for the view role.
-    public var subject: String?
+    public var subject: String? { document["subject"].string }
     /// The name of the commit's author; nil if unknown, or for the view role.
-    public var author: String?
-    package var source = SourceMessage(ApplicationVersion())
+    public var author: String? { document["author"].string }
 
-    private enum CodingKeys: CodingKey {
-        case number, time, command, changes, isCurrent, failure, id, node, changedFields, isImageMissing, isLost
-        case commit, subject, author
-    }
-
-    init(_ version: ApplicationVersion) {
-        number = Int(version.number)
-        time = version.createdAt.date
-        command = version.command
-        changes = version.changes
-        isCurrent = version.current
-        failure = version.failure.nonEmpty
-        id = version.id
-        node = version.node
-        changedFields = version.diff.map { DeployPlan.Change($0) }
-        isImageMissing = version.imageMissing
-        isLost = version.lost
-        commit = version.commit.nonEmpty
-        subject = version.subject.nonEmpty
-        author = version.author.nonEmpty
-        source = SourceMessage(version)
-    }
-
-    /// Creates a value, as for a test.
-    public init(
-        number: Int,
-        time: Date,
-        command: String,
-        changes: [String] = [],
-        isCurrent: Bool,
-        failure: String? = nil
-    ) {
-        self.number = number
-        self.time = time
-        self.command = command
-        self.changes = changes
-        self.isCurrent = isCurrent
-        self.failure = failure
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("version", "created_at") }
 }
 
-/// A node and its status.
-public struct NodeSummary: Sendable, Hashable, Codable {
-    /// The node's name, API address and labels. Its capacity is nil.
-    public var node: Node
-    /// The status, as the connected node sees it.
-    public var status: NodeStatus
-
-    /// Creates a value, as for a test.
-    public init(node: Node, status: NodeStatus) {
-        self.node = node
-        self.status = status
-    }
-}
-
-/// A volume's data on one node.
-public struct VolumeSummary: Sendable, Hashable, Codable {
-    /// The state of a node's data.
-    public enum Role: String, Sendable, Codable {
-        /// The data that replicas use.
-        case primary
-        /// An earlier state of the primary.
-        case copy
-        /// Data that may contain writes that the primary lacks.
-        case diverged
-        /// The node should have the primary, but the data is not on its disk.
-        case missing
-        /// The primary is on a node that is down or cut off.
-        case unreachable
-        /// One of several primaries, after a network partition.
-        case conflict
-        /// The node creates the volume when its first replica starts.
-        case new
-    }
-
-    /// The volume's full name.
-    public var id: VolumeID
-    /// The node's name.
-    public var node: String
-    /// The state of this node's data.
-    public var role: Role
-    /// The time of the newest data in a copy; nil for a primary.
-    public var copyTime: Date?
-
-    init?(_ volume: VolumeVolume) {
-        guard let id = VolumeID(volume.id) else { return nil }
-        self.id = id
-        node = volume.node
-        role =
-            switch volume.role {
-            case .primary: .primary
-            case .copy: .copy
-            case .diverged: .diverged
-            case .missing: .missing
-            case .conflict: .conflict
-            case .new: .new
-            case .unreachable, .UNRECOGNIZED: .unreachable
-            }
-        copyTime = volume.hasUpdatedAt ? volume.updatedAt.date : nil
-    }
-
-    /// Creates a value, as for a test.
-    public init(id: VolumeID, node: String, role: Role, copyTime: Date? = nil) {
-        self.id = id
-        self.node = node
-        self.role = role
-        self.copyTime = copyTime
-    }
-}
-
-/// What a running replica uses. Subtract two measurements of a counter to get a rate; a restart resets the counters.
-public struct ReplicaResourceUsage: Sendable, Hashable, Codable {
+/// What a running replica uses, as in `sctl top`.
+///
+/// Subtract two measurements of a counter to get a rate. A restart resets the counters.
+public struct ReplicaResourceUsage: ClusterResult {
     /// The replica.
-    public var id: ContainerID
+    public var id: ContainerID { document["name"].replica }
+    /// The number of the run, if the replica is a job or runs a `pre_start` step.
+    public var run: Int? { document["run"].int }
     /// The node's name.
-    public var node: String
+    public var node: String { document["node"].text }
+    /// The time of the measurement, to the second.
+    public var time: Date { document["time"].time }
     /// The time of the measurement on the node's monotonic clock.
-    public var clock: Duration
+    public var clock: Duration { document["clock_seconds"].seconds }
     /// The CPU time since the container started.
-    public var cpuTime: Duration
+    public var cpuTime: Duration { document["cpu_seconds"].seconds }
     /// The memory in use, not counting inactive file cache.
-    public var memoryBytes: UInt64
+    public var memoryBytes: UInt64 { document["memory"].bytes ?? 0 }
     /// The network traffic that the container has received since it started.
-    public var receivedBytes: UInt64
+    public var receivedBytes: UInt64 { document["received"].bytes ?? 0 }
     /// The network traffic that the container has sent since it started.
-    public var sentBytes: UInt64
+    public var sentBytes: UInt64 { document["sent"].bytes ?? 0 }
     /// The memory limit; nil if there is none.
-    public var memoryLimitBytes: UInt64?
+    public var memoryLimitBytes: UInt64? { document["memory_limit"].bytes }
     /// The number of processes and threads.
-    public var processes = 0
+    public var processes: Int { document["processes"].int ?? 0 }
     /// The number of automatic restarts on this node.
-    public var restarts = 0
-    package var source = SourceMessage(ReplicaUsage())
+    public var restarts: Int { document["restarts"].int ?? 0 }
 
-    private enum CodingKeys: CodingKey {
-        case id, node, clock, cpuTime, memoryBytes, receivedBytes, sentBytes, memoryLimitBytes, processes, restarts
-    }
-
-    init?(_ usage: ReplicaUsage) {
-        guard let id = ContainerID(usage.replica) else { return nil }
-        self.id = id
-        node = usage.node
-        clock = .nanoseconds(usage.time)
-        cpuTime = .nanoseconds(usage.cpu)
-        memoryBytes = usage.memory
-        receivedBytes = usage.received
-        sentBytes = usage.sent
-        memoryLimitBytes = usage.memoryLimit == 0 ? nil : usage.memoryLimit
-        processes = Int(clamping: usage.processes)
-        restarts = Int(usage.restarts)
-        source = SourceMessage(usage)
-    }
-
-    /// Creates a value, as for a test.
-    public init(
-        id: ContainerID,
-        node: String,
-        clock: Duration,
-        cpuTime: Duration,
-        memoryBytes: UInt64,
-        receivedBytes: UInt64,
-        sentBytes: UInt64
-    ) {
-        self.id = id
-        self.node = node
-        self.clock = clock
-        self.cpuTime = cpuTime
-        self.memoryBytes = memoryBytes
-        self.receivedBytes = receivedBytes
-        self.sentBytes = sentBytes
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "cpu_seconds") }
 }

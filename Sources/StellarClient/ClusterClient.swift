@@ -103,12 +103,12 @@ public struct ClusterClient: Sendable {
 
     /// Returns all apps, sorted by name.
     public func apps() async throws -> [AppStatus] {
-        try await query { try await $0.application.list() }.map(AppStatus.init)
+        try await query { try await $0.application.list() }.map { AppStatus(json: $0) }
     }
 
     /// Returns the status of one app.
     public func status(of app: String) async throws -> AppStatus {
-        AppStatus(try await query { try await $0.application.get(app) })
+        AppStatus(json: try await query { try await $0.application.get(app) })
     }
 
     /// Returns nil if the app does not exist.
@@ -158,25 +158,6 @@ public struct ClusterClient: Sendable {
         return (decoded, Int(message.version))
     }
 
-    /// Returns the resource usage of running replicas.
-    ///
-    /// - Parameters:
-    ///   - name: `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`; nil for all apps.
-    ///   - onWarning: Receives a message for each node that did not respond.
-    /// - Returns: The replicas on the other nodes.
-    public func usage(
-        of name: String? = nil,
-        onWarning: (String) -> Void = { _ in }
-    ) async throws -> [ReplicaResourceUsage] {
-        try await usage(ofAll: name.map { [$0] } ?? [], onWarning: onWarning)
-    }
-
-    package func usage(ofAll names: [String], onWarning: (String) -> Void) async throws -> [ReplicaResourceUsage] {
-        let response = try await query { try await $0.replicas.usage(of: names) }
-        for warning in response.missing { onWarning(warning) }
-        return response.replicas.compactMap { ReplicaResourceUsage($0) }
-    }
-
     /// Returns the ports on which the connected node's proxy serves the apps' URLs.
     public func proxyPorts() async throws -> (http: Int, https: Int) {
         let status = try await query { try await $0.proxy.status() }
@@ -185,25 +166,11 @@ public struct ClusterClient: Sendable {
 
     /// Returns the versions of an app that the cluster keeps, newest first.
     public func history(of app: String) async throws -> [AppRevision] {
-        try await query { try await $0.application.history(app) }.map(AppRevision.init)
-    }
-
-    /// Returns all nodes, including those that are down.
-    public func nodes() async throws -> [NodeSummary] {
-        try await query { try await $0.cluster.nodes() }.map {
-            NodeSummary(node: Node($0), status: $0.nodeStatus ?? .unknown)
-        }
-    }
-
-    /// Returns an entry for each volume on each node that has, or should have, its data.
-    ///
-    /// - Parameter app: The app's name, or nil for all apps.
-    public func volumes(of app: String? = nil) async throws -> [VolumeSummary] {
-        try await query { try await $0.volumeSummaries(of: app) }
+        try await query { try await $0.application.history(app) }.map { AppRevision(json: $0) }
     }
 
     /// Makes calls that change nothing, and so can be repeated on another node.
-    func query<Result>(_ body: (APIClient) async throws -> Result) async throws -> Result {
+    package func query<Result>(_ body: (APIClient) async throws -> Result) async throws -> Result {
         for _ in 1..<Self.maximumAttempts {
             var isConnected = false
             do {
@@ -224,11 +191,5 @@ public struct ClusterClient: Sendable {
             try Task.checkCancellation()
             throw error.cause
         }
-    }
-}
-
-extension APIClient {
-    package func volumeSummaries(of app: String?) async throws -> [VolumeSummary] {
-        try await volumes.list(.with { $0.names = app.map { [$0] } ?? [] }).volumes.compactMap(VolumeSummary.init)
     }
 }

@@ -1,10 +1,10 @@
-package import StellarAPI
+import StellarAPI
 import StellarCore
 public import StellarPlatform
 import SwiftProtobuf
 
 /// One run of a job or of a `pre_start` step, including its retries.
-public struct JobRunSummary: Sendable, Hashable, Codable {
+public struct JobRunSummary: ClusterResult {
     /// The state of a run.
     public enum State: String, Sendable, Codable {
         /// It has not finished.
@@ -16,103 +16,62 @@ public struct JobRunSummary: Sendable, Hashable, Codable {
     }
 
     /// The job, as `APP.SERVICE`.
-    public var job: String
+    public var job: String { document["job"].text }
     /// Counts the job's runs from 1.
-    public var number: Int
+    public var number: Int { document["run"].int ?? 0 }
     /// The state.
-    public var state: State
+    public var state: State { document["state"].word() ?? .running }
     /// When the first attempt started.
-    public var startTime: Date
+    public var startTime: Date { document["started_at"].time }
     /// Why the last attempt failed.
-    public var reason: String?
+    public var reason: String? { document["reason"].string }
     /// The node that runs it.
-    public var node = ""
+    public var node: String { document["node"].text }
     /// The run's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
-    public var trigger = ""
+    public var trigger: String { document["trigger"].text }
     /// The number of attempts so far.
-    public var attempts = 1
+    public var attempts: Int { document["attempts"].int ?? 0 }
     /// When it finished.
-    public var finishTime: Date?
-    package var source = SourceMessage(JobsRun())
+    public var finishTime: Date? { document["finished_at"].date }
 
-    private enum CodingKeys: CodingKey {
-        case job, number, state, startTime, reason, node, trigger, attempts, finishTime
-    }
-
-    fileprivate init(_ run: JobsRun) {
-        job = run.job
-        number = Int(run.number)
-        state = State(rawValue: run.state) ?? .running
-        startTime = run.startedAt.date
-        reason = run.reason.nonEmpty
-        node = run.node
-        trigger = run.trigger
-        attempts = Int(run.attempts)
-        finishTime = run.hasFinishedAt ? run.finishedAt.date : nil
-        source = SourceMessage(run)
-    }
-
-    /// Creates a value, as for a test.
-    public init(job: String, number: Int, state: State, startTime: Date, reason: String? = nil) {
-        self.job = job
-        self.number = number
-        self.state = state
-        self.startTime = startTime
-        self.reason = reason
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("job", "run") }
 }
 
-/// A job, or a service that has `pre_start` steps.
-public struct JobSummary: Sendable, Hashable, Codable {
+/// A job, or a service that has `pre_start` steps, as in `sctl jobs list`.
+public struct JobSummary: ClusterResult {
     /// The job, as `APP.SERVICE`.
-    public var name: String
+    public var name: String { document["name"].text }
     /// The job's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
-    public var trigger: String
+    public var trigger: String { document["trigger"].text }
     /// The schedule in cron syntax.
-    public var schedule: String?
+    public var schedule: String? { document["schedule"].string }
     /// The IANA time zone of the schedule; nil for UTC.
-    public var timeZone: String?
+    public var timeZone: String? { document["timezone"].string }
     /// The node that starts the next run.
-    public var node: String?
+    public var node: String? { document["node"].string }
     /// When the next scheduled run is due. A time in the past means that it is late.
-    public var nextRunTime: Date?
+    public var nextRunTime: Date? { document["next_run"].date }
     /// Why the time of the next run could not be computed.
-    public var warning: String?
+    public var warning: String? { document["warning"].string }
     /// Whether the service has 0 replicas.
-    public var isStopped = false
+    public var isStopped: Bool { document["stopped"].isTrue }
     /// The last 20 runs, newest first.
-    public var runs: [JobRunSummary] = []
-    package var source = SourceMessage(JobsJob())
+    public var runs: [JobRunSummary] { document["runs"].results() }
 
-    private enum CodingKeys: CodingKey {
-        case name, trigger, schedule, timeZone, node, nextRunTime, warning, isStopped, runs
-    }
-
-    fileprivate init(_ job: JobsJob) {
-        self.init(name: job.name, trigger: job.trigger)
-        schedule = job.schedule.nonEmpty
-        timeZone = job.timezone.nonEmpty
-        node = job.node.nonEmpty
-        nextRunTime = job.hasNextRun ? job.nextRun.date : nil
-        warning = job.warning.nonEmpty
-        isStopped = job.stopped
-        runs = job.runs.map { JobRunSummary($0) }
-        source = SourceMessage(job)
-    }
-
-    /// Creates a value, as for a test.
-    public init(name: String, trigger: String) {
-        self.name = name
-        self.trigger = trigger
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "runs") }
 }
 
 extension ClusterClient {
-    /// Returns the jobs of `APP` or `APP.SERVICE`, or with nil, of all apps.
-    public func jobs(of name: String? = nil) async throws -> [JobSummary] {
-        try await query { try await $0.jobs.list(.with { $0.name = name ?? "" }) }.jobs.map { JobSummary($0) }
-    }
-
     /// Starts the job `APP.SERVICE`, and waits until it has succeeded or failed. Cancelling the task does not stop it.
     public func runJob(
         _ name: String,
@@ -120,10 +79,17 @@ extension ClusterClient {
         onStart: (JobRunSummary) async -> Void = { _ in }
     ) async throws -> JobRunSummary {
         let run = JobRunSummary(
-            try await call(timeout: Self.queryTimeout) { try await $0.jobs.start(.with { $0.name = name }) }
+            json: try await call(timeout: Self.queryTimeout) { try await $0.jobs.start(.with { $0.name = name }) }
         )
         await onStart(run)
-        return try await readLogs(ofJob: run.job, run: run.number, node: run.node, follow: true, receive: output)
+        return try await readLogs(
+            ofJob: run.job,
+            run: run.number,
+            node: run.node,
+            follow: true,
+            allowsMissingNodes: true,
+            receive: output
+        )
     }
 
     /// Reads the output of one run of a job or of a `pre_start` step. This throws if the connected node fails.
@@ -133,14 +99,17 @@ extension ClusterClient {
     ///   - number: The run's number; nil for the latest run.
     ///   - node: The run's node. Runs on both sides of a network partition can have the same number.
     ///   - follow: Whether to wait until the run has finished.
+    ///   - allowsMissingNodes: Whether to accept the last lines if the log is deleted or its node is unreachable.
     ///   - receive: Receives the output.
     /// - Returns: The run's state at the end of the output.
+    /// - Throws: ``PartialResultError`` after the last lines, if the rest is missing and that is not allowed.
     @discardableResult
     public func readLogs(
         ofJob name: String,
         run number: Int? = nil,
         node: String? = nil,
         follow: Bool = false,
+        allowsMissingNodes: Bool = false,
         receive: (LogBatch<LogLine>) async -> Void
     ) async throws -> JobRunSummary {
         var request = JobsLogsRequest()
@@ -150,20 +119,22 @@ extension ClusterClient {
         request.follow = follow
         var run = JobsRun()
         var joiner = LogLineJoiner()
+        var missing: [ClusterMissingNode] = []
         var failure: (any Error)?
         do {
             try await call { api in
                 try await api.jobs.logs(request) { response in
                     if response.hasRun { run = response.run }
-                    let lines = joiner.add(response.records).map { LogLine($0) }
-                    await receive(LogBatch(entries: lines, warning: response.warning.nonEmpty))
+                    missing += response.missing
+                    await receive(LogBatch(records: joiner.add(response.records), missing: response.missing))
                 }
             }
         } catch {
             failure = error
         }
-        await receive(LogBatch(entries: joiner.finish().map { LogLine($0) }))
+        await receive(LogBatch(records: joiner.finish()))
         if let failure { throw failure }
-        return JobRunSummary(run)
+        if !allowsMissingNodes { try missing.requireNone() }
+        return JobRunSummary(json: run)
     }
 }

@@ -14,49 +14,49 @@ extension ClusterClient {
     ///   - last: The number of past lines of each replica, 0 or more; nil for all.
     ///   - since: Omits the lines before this time, which must be in the years 1970 to 9999.
     ///   - follow: Whether to keep waiting for new lines.
-    ///   - onWarning: Receives the reason if some output is missing, such as an unreachable node.
+    ///   - onMissingNode: Receives each node whose output is missing. If it is nil, the iteration throws ``PartialResultError``
+    ///     instead, after the past lines of the other nodes.
     /// - Returns: The lines.
     public func logs(
         of name: String,
         last: Int? = nil,
         since: Date? = nil,
         follow: Bool = false,
-        onWarning: @escaping @Sendable (String) -> Void = { _ in }
+        onMissingNode: (@Sendable (MissingNode) -> Void)? = nil
     ) -> LogStream<LogLine> {
         let query = LogQuery(names: [name], last: last, since: since, follow: follow)
-        return LogStream(onWarning: onWarning) { try await readLogs(query, receive: $0) }
+        return LogStream(query: query, onMissingNode: onMissingNode) { try await readLogs($0, receive: $1) }
     }
 
     /// Returns the events of an app, service or replica, or with nil, of the whole cluster.
     ///
-    /// It works like ``logs(of:last:since:follow:onWarning:)``, but `last` counts the events of each node.
+    /// It works like ``logs(of:last:since:follow:onMissingNode:)``, but `last` counts the events of each node.
     public func events(
         of name: String? = nil,
         last: Int? = nil,
         since: Date? = nil,
         follow: Bool = false,
-        onWarning: @escaping @Sendable (String) -> Void = { _ in }
+        onMissingNode: (@Sendable (MissingNode) -> Void)? = nil
     ) -> LogStream<ClusterEvent> {
         let query = LogQuery(names: name.map { [$0] } ?? [], last: last, since: since, follow: follow)
-        return LogStream(onWarning: onWarning) { try await readEvents(query, receive: $0) }
+        return LogStream(query: query, onMissingNode: onMissingNode) { try await readEvents($0, receive: $1) }
     }
 
-    /// Like ``logs(of:last:since:follow:onWarning:)``, with all filters. It passes the lines to `receive` in batches.
+    /// Like ``logs(of:last:since:follow:onMissingNode:)``, with all filters. It passes the lines to `receive` in batches.
     public func readLogs(_ query: LogQuery, receive: (LogBatch<LogLine>) async -> Void) async throws {
-        try await read(query, as: LogLine.init(_:), receive: receive) { try await $0.logs($1, $2) }
+        try await read(query, receive: receive) { try await $0.logs($1, $2) }
     }
 
-    /// Like ``events(of:last:since:follow:onWarning:)``, with all filters. It passes the events to `receive` in batches.
+    /// Like ``events(of:last:since:follow:onMissingNode:)``, with all filters. It passes the events to `receive` in batches.
     public func readEvents(_ query: LogQuery, receive: (LogBatch<ClusterEvent>) async -> Void) async throws {
-        try await read(query, as: ClusterEvent.init(_:), receive: receive) { try await $0.events($1, $2) }
+        try await read(query, receive: receive) { try await $0.events($1, $2) }
     }
 
     private func read<Entry>(
         _ query: LogQuery,
-        as convert: (ReplicaLogRecord) -> Entry,
         receive: (LogBatch<Entry>) async -> Void,
         method:
-            @escaping @Sendable (APIClient.Replicas, ReplicaLogsRequest, (ReplicaLogsResponse) async -> Void)
+            @escaping @Sendable (APIClient.Replicas, ReplicaLogsRequest, (ReplicaLogsResponse) async throws -> Void)
             async throws -> Void
     ) async throws {
         let request = try query.request()
@@ -64,6 +64,8 @@ extension ClusterClient {
         var position = LogPosition()
         var attempts = 0
         var wasConnected = false
+        var missing: [ClusterMissingNode] = []
+        var isLive = false
         // If no node continues the log, report why it broke off.
         var interruption: (any Error)?
         while true {
@@ -74,13 +76,16 @@ extension ClusterClient {
                     try await method(api.replicas, position.resume(request)) { response in
                         if response.live { attempts = 0 }
                         interruption = nil
-                        let entries = joiner.add(position.advance(over: response, now: Date())).map(convert)
-                        await receive(
-                            LogBatch(entries: entries, warning: response.warning.nonEmpty, isCaughtUp: response.live)
-                        )
+                        let records = joiner.add(position.advance(over: response, now: Date()))
+                        await receive(LogBatch(records: records, missing: response.missing, isCaughtUp: response.live))
+                        if !query.allowsMissingNodes { missing += response.missing }
+                        isLive = isLive || response.live
+                        if isLive { try missing.requireNone() }
                     }
                 }
                 break
+            } catch let error as PartialResultError {
+                throw error
             } catch {
                 try Task.checkCancellation()
                 let cause = interruption ?? error
@@ -91,7 +96,8 @@ extension ClusterClient {
                 try await Task.sleep(for: .seconds(1))
             }
         }
-        await receive(LogBatch(entries: joiner.finish().map(convert)))
+        await receive(LogBatch(records: joiner.finish()))
+        try missing.requireNone()
     }
 }
 
@@ -109,6 +115,10 @@ public struct LogQuery: Sendable, Hashable {
     public var node: String?
     /// Whether to keep waiting for new entries.
     public var follow: Bool
+    /// Whether to go on without the nodes in ``LogBatch/missingNodes``.
+    ///
+    /// If false, reading throws ``PartialResultError`` after the past entries of the other nodes, or when a followed node is lost.
+    public var allowsMissingNodes = false
 
     /// Creates a query for all nodes.
     public init(names: [String], last: Int? = nil, since: Date? = nil, follow: Bool = false) {
@@ -135,120 +145,76 @@ public struct LogQuery: Sendable, Hashable {
 }
 
 /// Log lines or events that have arrived together.
-public struct LogBatch<Entry: Sendable>: Sendable {
+public struct LogBatch<Entry: ClusterResult>: Sendable {
+    package var records: [ReplicaLogRecord]
+    package var missing: [ClusterMissingNode] = []
+
     /// The lines or events. There may be none.
-    public var entries: [Entry]
-    /// Why some output is missing, such as an unreachable node.
-    public var warning: String?
+    public var entries: [Entry] { records.map { Entry(json: $0) } }
+    /// The nodes whose output has turned out to be missing since the previous batch.
+    public var missingNodes: [MissingNode] { missing.nodes }
     /// Marks the end of the past entries of a ``LogQuery`` with `follow`. The mark is repeated after a move to another node.
-    public var isCaughtUp: Bool
-
-    /// Creates a value, as for a test.
-    public init(entries: [Entry], warning: String? = nil, isCaughtUp: Bool = false) {
-        self.entries = entries
-        self.warning = warning
-        self.isCaughtUp = isCaughtUp
-    }
+    public var isCaughtUp = false
 }
 
-/// A line of a replica's output. A line of more than 1 MiB is split.
-public struct LogLine: Sendable, Hashable, Codable {
+/// A line of a replica's output, as in `sctl logs`. A line of more than 1 MiB is split.
+public struct LogLine: ClusterResult {
     /// The replica that printed the line.
-    public var replica: ContainerID
+    public var replica: ContainerID { document["name"].replica }
+    /// The number of the run, if a job or a `pre_start` step printed the line.
+    public var run: Int? { document["run"].int }
     /// The name of the replica's node.
-    public var node: String
+    public var node: String { document["node"].text }
     /// When the line was printed, by the node's clock.
-    public var time: Date?
+    public var time: Date? { document["time"].date }
     /// Whether the line was written to standard error.
-    public var isStandardError: Bool
+    public var isStandardError: Bool { document["stream"].text == "stderr" }
     /// The line without its newline. It may not be valid UTF-8.
-    public var bytes: [UInt8]
+    public var bytes: [UInt8] {
+        document["base64"].string.flatMap { Data(base64Encoded: $0) }.map { Array($0) } ?? Array(text.utf8)
+    }
     /// The line as text, with invalid bytes replaced. It can contain control characters.
-    public var text: String { String(decoding: bytes, as: UTF8.self) }
+    public var text: String { document["text"].text }
     /// When the process that printed the line started, if that is known.
-    public var processStartTime: Date?
-    package var source = SourceMessage(ReplicaLogRecord())
+    public var processStartTime: Date? { document["started_at"].date }
 
-    private enum CodingKeys: CodingKey {
-        case replica, node, time, isStandardError, bytes, processStartTime
-    }
-
-    init(_ record: ReplicaLogRecord) {
-        // A line must not be lost because its record names no single replica.
-        let name = Selection(record.replica)
-        replica =
-            ContainerID(record.replica) ?? ContainerID(app: name?.app ?? "", service: name?.service ?? "", replica: 0)
-        source = SourceMessage(record)
-        processStartTime = record.hasRun ? record.run.date : nil
-        node = record.node
-        time = record.hasTime ? record.time.date : nil
-        isStandardError = record.error
-        bytes = Array(record.text)
-    }
-
-    /// Creates a value, as for a test.
-    public init(replica: ContainerID, node: String, time: Date? = nil, isStandardError: Bool, bytes: [UInt8] = []) {
-        self.replica = replica
-        self.node = node
-        self.time = time
-        self.isStandardError = isStandardError
-        self.bytes = bytes
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "stream", "text") }
 }
 
-/// Something that has happened in the cluster.
-public struct ClusterEvent: Sendable, Hashable, Codable {
+/// Something that has happened in the cluster, as in `sctl events`.
+public struct ClusterEvent: ClusterResult {
     /// nil if the node is newer than this client.
-    public var type: EventType?
+    public var type: EventType? { document["type"].word() }
     /// The app, service or replica that the event is about, or a name for the cluster itself.
-    public var subject: String
+    public var subject: String { document["name"].text }
     /// The node that recorded it.
-    public var node: String
+    public var node: String { document["node"].text }
     /// When it happened, by the node's clock.
-    public var time: Date
+    public var time: Date { document["time"].time }
     /// The values that belong to its type.
-    public var fields: [String: String]
+    public var fields: [String: String] { document["fields"].dictionary }
     /// The rest of a sentence that starts with the subject.
-    public var text: String
-    package var source = SourceMessage(ReplicaLogRecord())
+    public var text: String { document["text"].text }
 
-    private enum CodingKeys: CodingKey {
-        case type, subject, node, time, fields, text
-    }
-
-    fileprivate init(_ record: ReplicaLogRecord) {
-        type = EventType(rawValue: record.eventType)
-        source = SourceMessage(record)
-        subject = record.replica
-        node = record.node
-        time = record.time.date
-        fields = record.eventFields
-        text = String(decoding: record.text, as: UTF8.self)
-    }
-
-    /// Creates a value, as for a test.
-    public init(
-        type: EventType? = nil,
-        subject: String,
-        node: String,
-        time: Date,
-        fields: [String: String],
-        text: String
-    ) {
-        self.type = type
-        self.subject = subject
-        self.node = node
-        self.time = time
-        self.fields = fields
-        self.text = text
-    }
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("time", "text") }
 }
 
 /// The lines or events of a log, as they arrive from the cluster.
-public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
-    fileprivate let onWarning: @Sendable (String) -> Void
+public struct LogStream<Element: ClusterResult>: AsyncSequence, Sendable {
+    fileprivate let query: LogQuery
+    fileprivate let onMissingNode: (@Sendable (MissingNode) -> Void)?
     /// Makes the request, and passes each batch of lines to `send`.
-    fileprivate let read: @Sendable (_ send: (LogBatch<Element>) async -> Void) async throws -> Void
+    fileprivate let read: @Sendable (LogQuery, _ send: (LogBatch<Element>) async -> Void) async throws -> Void
 
     /// Starts the request.
     public func makeAsyncIterator() -> Iterator {
@@ -257,8 +223,10 @@ public struct LogStream<Element: Sendable>: AsyncSequence, Sendable {
         let task = Task {
             var demands = demands.makeAsyncIterator()
             do {
-                try await read { batch in
-                    if let warning = batch.warning { onWarning(warning) }
+                var query = query
+                query.allowsMissingNodes = onMissingNode != nil
+                try await read(query) { batch in
+                    for node in batch.missingNodes { onMissingNode?(node) }
                     if await demands.next() != nil { output.yield(batch.entries) }
                 }
                 output.finish()

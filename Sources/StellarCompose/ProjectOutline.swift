@@ -12,7 +12,7 @@ package struct ProjectOutline: Sendable {
     /// The keys of the named volumes.
     package var volumes: [String] = []
     /// The error that hides the project's name.
-    package var problem: String?
+    package var problem: ComposeError?
 
     /// Finds the project as a deploy does. It asks no questions, and does not read standard input.
     package static func load(in directory: String, options: ComposeProject.Options) -> ProjectOutline {
@@ -22,7 +22,7 @@ package struct ProjectOutline: Sendable {
             let reader = ProjectReader(allowing: typed, standardInput: options.standardInput, pipes: options.pipes)
             return try options.loader(in: directory, files: reader).outline()
         } catch {
-            return ProjectOutline(problem: error.description)
+            return ProjectOutline(problem: error)
         }
     }
 }

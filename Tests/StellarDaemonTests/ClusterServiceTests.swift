@@ -168,9 +168,8 @@ struct ClusterServiceTests {
             let results = try await list(on: nodes["a"])
             #expect(results.flatMap { $0.value ?? [] }.map(\.id) == ["shop:1"])
             let missing = try ImageService.missing(results)
-            #expect(missing.map(\.id) == ["dead", "a"])
-            #expect(missing.map(\.status) == ["dead", "alive"])
-            #expect(missing[1].reason.contains("containerd"), "\(missing[1].reason)")
+            #expect(missing.map(\.name) == ["a", "dead"])
+            #expect(missing.map(\.reason) == ["containerd does not respond", "it does not respond to pings"])
         }
         try await FakeClusterNode.with(["a"], others: others) { nodes in
             let results = try await list(on: nodes["a"])

@@ -84,7 +84,7 @@ struct DryRunTests {
             services[1].job = JobPolicy()
             services[1].job?.schedule = try CronSchedule("@daily")
             services[2].preStart = [PreStartStep(command: ["check", "config"])]
-            let steps = try await plan(services, on: nodes).steps.map { "\($0.slot) \($0.action) \($0.note)" }
+            let steps = try await plan(services, on: nodes).steps.map { "\($0.replica) \($0.action) \($0.note)" }
             #expect(
                 steps == [
                     "demo.web run pre_start: check config", "demo.migrate.0 run ",

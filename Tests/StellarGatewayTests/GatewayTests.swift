@@ -52,7 +52,10 @@ import Testing
             operation?["operationId"]?.scalar == "getApps" && Set(Route.all.map(\.operationID)).count == Route.all.count
         )
         let app = properties(operation?["responses"]?["200"]?["content"]?["application/json"]?["schema"]?["items"])
-        let status = properties(properties(app?["services"]?["items"])?["status"])
+        let jobs = document["paths"]?["/v1/jobs"]?["get"]?["responses"]?["200"]?["content"]?["application/json"]
+        let listing = properties(jobs?["schema"])
+        #expect(properties(listing?["items"]?["items"])?["runs"] != nil && listing?["missing_nodes"] != nil)
+        let status = properties(properties(app?["replicas"]?["items"])?["status"])
         #expect(
             status?["restarts"]?["type"]?.scalar == "integer" && app?["created_at"]?["format"]?.scalar == "date-time"
         )

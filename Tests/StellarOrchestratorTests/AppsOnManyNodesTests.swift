@@ -505,7 +505,7 @@ struct AppsOnManyNodesTests {
             func plan(_ request: (inout ApplicationPlanRequest) -> Void) async throws -> [String] {
                 var message = ApplicationPlanRequest()
                 request(&message)
-                return try await nodes["n1"].apps.plan(message).steps.map { "\($0.slot) \($0.node) \($0.action)" }
+                return try await nodes["n1"].apps.plan(message).steps.map { "\($0.replica) \($0.node) \($0.action)" }
             }
             let full = App.sample("demo", [.sample("web", image: Self.image, replicas: 3)])
             let create = try await plan { $0.create = ApplicationCreateRequest(full) }

@@ -96,7 +96,7 @@ recovers() {
 
 # alive N...: checks that exactly these servers are listed as alive.
 alive() {
-    diff <(printf 'server%s\n' "$@") <(sctl cluster nodes --output json | jq -r '.[].node | select(.status == "alive").id' | sort)
+    diff <(printf 'server%s\n' "$@") <(sctl cluster nodes --output json | jq -r '.[].node | select(.status == "alive").name' | sort)
 }
 
 healthy() {

@@ -110,6 +110,9 @@ package final class BackupCoordinator: Sendable {
         var response = BackupListResponse()
         response.options = store.backupPreferences.message
         response.url = settings.location.url
+        let status = BackupStatus(in: store)
+        response.state = status.map { $0.fault(now: now)?.rawValue ?? "ok" } ?? "off"
+        if let time = status?.lastSuccess { response.lastSuccess.seconds = time }
         let catalog = try await context.session(at: settings.location, for: .daemon).catalog()
         response.backups = catalog.backups.map { backup in
             var info = backup.info

@@ -67,7 +67,8 @@ struct OpenAPI {
     private mutating func schema(of message: any JSONMessage) -> JSONNode {
         let properties = message.members.map { ($0.key, schema(of: type(of: $0.value))) }
         // Nested types need their parent's name, but not the module's.
-        let name = String(reflecting: type(of: message)).split(separator: ".").dropFirst().joined()
+        let name = String(reflecting: type(of: message)).split { "<>".contains($0) }
+            .flatMap { $0.split(separator: ".").dropFirst() }.joined()
         schemas[name] = JSONNode(object: ["type": "object", "properties": JSONNode.dictionary(properties)])
         return JSONNode(object: ["$ref": "#/components/schemas/\(name)"])
     }
@@ -76,12 +77,13 @@ struct OpenAPI {
         switch type {
         case let optional as any OptionalValue.Type: schema(of: optional.wrappedType)
         case let list as any ListValue.Type: JSONNode(object: ["type": "array", "items": schema(of: list.elementType)])
-        case is String.Type, is Google_Protobuf_Duration.Type: JSONNode(object: ["type": "string"])
+        case is String.Type: JSONNode(object: ["type": "string"])
         case is Google_Protobuf_Timestamp.Type: JSONNode(object: ["type": "string", "format": "date-time"])
         case is Bool.Type: JSONNode(object: ["type": "boolean"])
         case is Double.Type: JSONNode(object: ["type": "number"])
         case is any FixedWidthInteger.Type: JSONNode(object: ["type": "integer"])
         case is Explanation.Type: schema(of: Explanation(of: "", in: nil, lines: []))
+        case let gathered as any GatheredValue.Type: schema(of: gathered.empty)
         case is Outcome.Type: schema(of: Outcome(name: "", action: ""))
         case let message as any (Message & JSONMessage).Type: schema(of: message.init())
         default: JSONNode(object: [:])
@@ -104,6 +106,14 @@ private protocol OptionalValue {
 
 private protocol ListValue {
     static var elementType: any JSONValue.Type { get }
+}
+
+private protocol GatheredValue {
+    static var empty: any JSONMessage { get }
+}
+
+extension Gathered: GatheredValue {
+    fileprivate static var empty: any JSONMessage { Gathered() }
 }
 
 extension Optional: OptionalValue where Wrapped: JSONValue {

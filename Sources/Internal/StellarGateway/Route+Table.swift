@@ -35,11 +35,14 @@ extension Route {
         },
         .json("GET", "/v1/jobs", summary: "Lists the jobs and their recent runs.") { try await $0.jobs() },
         .json("GET", "/v1/volumes", summary: "Lists the volumes and their copies.") { try await $0.volumes() },
-        .json("GET", "/v1/images", summary: "Lists the images of all reachable nodes.") { try await $0.images() },
+        .json("GET", "/v1/images", summary: "Lists the images of all nodes.") { try await $0.images() },
     ]
 
     private static let clusterRoutes: [Route] = [
-        .json("GET", "/v1/nodes", summary: "Lists the nodes with their health.") { try await $0.health() },
+        .json("GET", "/v1/nodes", summary: "Lists the nodes with their health.") { try await $0.health().nodes.byID },
+        .json("GET", "/v1/health", summary: "Returns the problems of the cluster and its nodes.") {
+            try await $0.health()
+        },
         .json("GET", "/v1/admission", summary: "Lists the hosts that are waiting to join. Requires the admin role.") {
             try await $0.waitingHosts()
         },
@@ -161,7 +164,7 @@ extension Route {
     private static let logRoutes: [Route] = [
         .events(
             "/v1/apps/{name}/logs",
-            summary: "Streams the output of an app, service or replica, as the events `lines` and `warning`.",
+            summary: "Streams the output of an app, service or replica, as the events `lines` and `missing`.",
             parameters: [last, follow]
         ) { try await streamLog(Methods.Replicas.logs, $0, to: $1) },
         .events(
@@ -180,7 +183,7 @@ extension Route {
                 $0.follow = call["follow"] == "true"
             }
             try await call.stream(Methods.Jobs.logs, request) { (response: JobsLogsResponse) in
-                try await sendLines(response.records, warning: response.warning, to: send)
+                try await sendLines(response.records, missing: response.missing, to: send)
             }
         },
     ]
@@ -198,18 +201,18 @@ extension Route {
             $0.follow = call["follow"] == "true"
         }
         try await call.stream(method, request) { (response: ReplicaLogsResponse) in
-            try await sendLines(response.records, warning: response.warning, to: send)
+            try await sendLines(response.records, missing: response.missing, to: send)
         }
     }
 
     private static func sendLines(
         _ records: [ReplicaLogRecord],
-        warning: String,
+        missing: [ClusterMissingNode],
         to send: GatewayResponse.Send
     )
         async throws
     {
-        if !warning.isEmpty { try await send("warning", JSONNode(warning.json)) }
+        if !missing.isEmpty { try await send("missing", missing.record) }
         if !records.isEmpty { try await send("lines", JSONNode(records.json)) }
     }
 
@@ -287,28 +290,32 @@ extension RouteCall {
         try await call(Methods.Application.list, returning: ApplicationListResponse.self).applications
     }
 
-    func jobs() async throws -> [JobsJob] { try await call(Methods.Jobs.list, returning: JobsListResponse.self).jobs }
-
-    func volumes() async throws -> [VolumeVolume] {
-        try await call(Methods.Volumes.list, returning: VolumeListResponse.self).volumes
+    func jobs() async throws -> Gathered<JobsJob> {
+        let response = try await call(Methods.Jobs.list, returning: JobsListResponse.self)
+        return Gathered(response.jobs, missing: response.missing)
     }
 
-    func images() async throws -> [ImagesImage] {
-        try await call(Methods.Images.list, returning: ImagesListResponse.self).images
+    func volumes() async throws -> Gathered<VolumeVolume> {
+        let response = try await call(Methods.Volumes.list, returning: VolumeListResponse.self)
+        return Gathered(response.volumes, missing: response.missing)
+    }
+
+    func images() async throws -> Gathered<ImagesImage> {
+        let response = try await call(Methods.Images.list, returning: ImagesListResponse.self)
+        return Gathered(response.images, missing: response.missing)
     }
 
     func nodes() async throws -> [ClusterNode] {
         try await call(Methods.Cluster.nodes, returning: ClusterNodesResponse.self).nodes
     }
 
-    func health() async throws -> [ClusterNodeHealth] {
-        try await call(Methods.Cluster.health, returning: ClusterHealthResponse.self).nodes.sorted {
-            $0.node.id < $1.node.id
-        }
+    func health() async throws -> ClusterHealthResponse {
+        try await call(Methods.Cluster.health, returning: ClusterHealthResponse.self)
     }
 
-    func waitingHosts() async throws -> [AccessWaitingHost] {
-        try await call(Methods.Access.status, returning: AccessStatusResponse.self).waiting
+    func waitingHosts() async throws -> Gathered<AccessWaitingHost> {
+        let response = try await call(Methods.Access.status, returning: AccessStatusResponse.self)
+        return Gathered(response.waiting, missing: response.missing)
     }
 
     func proxy() async throws -> ProxyStatusResponse {

@@ -28,14 +28,18 @@ struct Watch: Sendable {
             group.addTask { try await watch.follow("nodes", .live, call.nodes) }
             group.addTask { try await watch.follow("apps", .live) { try await call.apps().map(\.withoutLastSeen) } }
             group.addTask { try await watch.follow("alerts", .live) { try await call.alerts().alerts } }
-            group.addTask { try await watch.follow("jobs", .live, call.jobs) }
-            group.addTask { try await watch.follow("volumes", .every(seconds: 2), call.volumes) }
+            group.addTask { try await watch.follow("jobs", .live) { try await call.jobs().items } }
+            group.addTask { try await watch.follow("volumes", .every(seconds: 2)) { try await call.volumes().items } }
             group.addTask { try await watch.follow("risks", .every(seconds: 2), call.risks) }
-            group.addTask { try await watch.follow("health", .every(seconds: 3), call.health) }
-            group.addTask { try await watch.follow("images", .every(seconds: 30), call.images) }
+            group.addTask {
+                try await watch.follow("health", .every(seconds: 3)) { try await call.health().nodes.byID }
+            }
+            group.addTask { try await watch.follow("images", .every(seconds: 30)) { try await call.images().items } }
             group.addTask { try await watch.follow("proxy", .every(seconds: 30)) { [try await call.proxy()] } }
             guard call.owner.role.includes(.admin) else { return }
-            group.addTask { try await watch.follow("admission", .every(seconds: 3), call.waitingHosts) }
+            group.addTask {
+                try await watch.follow("admission", .every(seconds: 3)) { try await call.waitingHosts().items }
+            }
         }
     }
 

@@ -25,7 +25,7 @@ extension ComposeProject {
             )
         }
         guard !document.fallbacks.directories.isEmpty else { return }
-        let stored = try await lookups.client.volumes(of: app.name).map(\.id.name)
+        let stored = try await lookups.client.volumeIDs(of: app.name).map(\.name)
         useDirectories(except: stored + (deployed?.services.flatMap(\.volumes).map(\.name) ?? []))
     }
 

@@ -19,7 +19,7 @@ public enum DeployEvent: Sendable, Hashable {
     case image(ImageEvent)
 
     /// The new state of a replica, or of a service that waits for a dependency or runs a step.
-    public struct Status: Sendable, Hashable, Codable {
+    public struct Status: Sendable, Hashable {
         /// The service, as `APP.SERVICE`.
         public var service: String
         /// The replica; nil if the event is about the whole service.
@@ -66,7 +66,7 @@ public enum DeployEvent: Sendable, Hashable {
     }
 
     /// The progress of an image, or of one of its layers, on one node.
-    public struct Pull: Sendable, Hashable, Codable {
+    public struct Pull: Sendable, Hashable {
         /// The replica that needs the image.
         public var replica: ContainerID?
         /// The image's reference.
@@ -83,7 +83,7 @@ public enum DeployEvent: Sendable, Hashable {
         public var totalBytes: Int64
 
         fileprivate init(_ progress: ApplicationCreateProgress, state known: PullState) {
-            replica = ContainerID(progress.slot)
+            replica = ContainerID(progress.replica)
             image = progress.image
             node = progress.node
             layer = progress.layer.nonEmpty
@@ -115,7 +115,7 @@ public enum DeployEvent: Sendable, Hashable {
     init?(_ progress: ApplicationCreateProgress) {
         if let state = PullState(rawValue: progress.layerStatus) {
             self = .pull(Pull(progress, state: state))
-        } else if let id = ContainerID(progress.slot), let state = ReplicaState(rawValue: progress.state) {
+        } else if let id = ContainerID(progress.replica), let state = ReplicaState(rawValue: progress.state) {
             self = .status(Status(progress, of: id, state: state))
         } else {
             guard !progress.message.isEmpty else { return nil }
@@ -125,9 +125,9 @@ public enum DeployEvent: Sendable, Hashable {
 }
 
 /// The result of a change to an app. Only a deploy and a rollback have more than warnings.
-public struct DeployResult: Sendable, Hashable, Codable {
+public struct DeployResult: Sendable, Hashable {
     /// An address at which the proxy serves a service.
-    public struct ServiceURL: Sendable, Hashable, Codable {
+    public struct ServiceURL: Sendable, Hashable {
         /// The service, as `APP.SERVICE`.
         public var service: String
         /// The URL, such as `https://shop.example.com`.
@@ -171,7 +171,7 @@ public struct DeployResult: Sendable, Hashable, Codable {
 }
 
 /// A change that the cluster accepted, but that did not succeed.
-public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomStringConvertible {
+public struct DeployError: LocalizedError, Sendable, Hashable, CustomStringConvertible {
     /// The state in which a change has left its app.
     public enum Outcome: String, Sendable, Codable {
         /// The change failed, and was neither rolled back nor stopped.
@@ -194,7 +194,7 @@ public struct DeployError: LocalizedError, Sendable, Hashable, Codable, CustomSt
     public var remedies: [Remedy] { cause.remedies }
 
     /// A replica or service that failed.
-    public struct Failure: Sendable, Hashable, Codable {
+    public struct Failure: Sendable, Hashable {
         /// The replica's ID, or `APP.SERVICE` for a step or a URL. After a lost connection, it is the app's name.
         public var name: String
         /// The replica's node, if it is known.

@@ -33,7 +33,7 @@ struct DeployFollower<Time: Clock<Duration>> {
         } catch  where error.mayBeNodeFailure {
             guard let version = await lookup?.value else { throw error }
             await progress(.message("Lost the connection. Reconnecting to follow version \(version.number) of \(app)."))
-            guard let result = try await wait(for: AppRevision(version)) else { throw error }
+            guard let result = try await wait(for: AppRevision(json: version)) else { throw error }
             return result
         }
     }
@@ -70,7 +70,7 @@ struct DeployFollower<Time: Clock<Duration>> {
         guard let entry = history.first(where: { $0.number == version.number && $0.id == version.id }) else {
             return nil
         }
-        var result = DeployResult(app: app, version: Int(status.source.message.version))
+        var result = DeployResult(app: app, version: status.version ?? 0)
         func failure(_ outcome: DeployError.Outcome, _ text: String) -> DeployError {
             let message = "version \(version.number) of \(app) \(text) (see: \(Remedy("why", app)))"
             return DeployError(outcome: outcome, result: result, cause: StellarError(.aborted, message))

@@ -2,7 +2,7 @@ package import StellarAPI
 import StellarCore
 
 /// The result of a dry run: the replicas and settings that a deploy, rollback, scale or delete would change, and the risks.
-public struct DeployPlan: Sendable, Hashable, Codable {
+public struct DeployPlan: Sendable, Hashable {
     /// What happens to a replica, job or step.
     public enum Action: String, Sendable, Codable {
         /// A new replica starts.
@@ -24,7 +24,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
     }
 
     /// The effect on one replica, or a `pre_start` step.
-    public struct Step: Sendable, Hashable, Codable {
+    public struct Step: Sendable, Hashable {
         /// The replica's ID, or `APP.SERVICE` for a step.
         public var name: String
         /// The node; nil if it is chosen later.
@@ -35,7 +35,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
         public var note: String?
 
         package init(_ step: ApplicationPlanStep) {
-            name = step.slot
+            name = step.replica
             node = step.node.nonEmpty
             action = Action(rawValue: step.action) ?? .unknown
             note = step.note.nonEmpty
@@ -51,7 +51,7 @@ public struct DeployPlan: Sendable, Hashable, Codable {
     }
 
     /// A setting that changes. The values are JSON, or `(secret)`.
-    public struct Change: Sendable, Hashable, Codable {
+    public struct Change: Sendable, Hashable {
         /// `APP` or `APP.SERVICE`.
         public var name: String
         /// The path in the app file, such as `resources.memory`.

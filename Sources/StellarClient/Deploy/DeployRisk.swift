@@ -1,7 +1,7 @@
 import StellarCore
 
 /// Something that a change would do, and that the user may not intend.
-public struct DeployRisk: Sendable, Hashable, Codable {
+public struct DeployRisk: Sendable, Hashable {
     /// The kinds of risk. All but ``downtime``, ``publicPort`` and ``closedPort`` must be accepted before a deploy.
     public enum Kind: String, Sendable, Codable, CaseIterable {
         /// A service has no running replica for a time.

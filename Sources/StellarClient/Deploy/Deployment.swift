@@ -242,7 +242,7 @@ public struct Deployment: Sendable {
     private mutating func findRemovals(since old: App) async throws {
         spec.app.labels[Placement.dockerNodeLabel] = old.labels[Placement.dockerNodeLabel]
         let removesService = old.services.contains { spec.app.service(named: $0.name) == nil }
-        let volumes = removesService ? try await client.volumes(of: name).map(\.id) : []
+        let volumes = removesService ? try await client.volumeIDs(of: name) : []
         answers.add(DeployRisk.all(replacing: old, with: spec, volumes: volumes))
     }
 

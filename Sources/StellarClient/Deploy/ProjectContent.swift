@@ -116,7 +116,7 @@ struct ProjectContent: Sendable {
         let old = deployed?.services.flatMap(\.volumes).first { $0.name == volume.name && $0.readOnly }
         let id = VolumeID(app: project.app.name, name: volume.name)
         // An app that was removed has left its volumes.
-        let left = deployed == nil ? try await api.volumeSummaries(of: id.app).map(\.id) : []
+        let left = deployed == nil ? try await api.volumeIDs(of: id.app) : []
         guard old != nil || left.contains(id) else { return false }
         guard let base = try? await api.seedBase(of: id, deployed: old?.seed ?? "") else { return true }
         let path = try project.localPath(of: volume)

@@ -158,7 +158,7 @@ struct VolumeSeeds: Sendable {
         prompts: inout DeployQuestions
     ) async throws {
         guard let app = seeds.first?.id.app else { return }
-        let existing = try await api.volumeSummaries(of: app).map(\.id)
+        let existing = try await api.volumeIDs(of: app)
         let deployed = deployed?.seededVolumes ?? [:]
         for index in seeds.indices {
             var seed = seeds[index]

@@ -4,7 +4,7 @@ import StellarPlatform
 import SwiftProtobuf
 
 /// An image that has been pushed to the cluster.
-public struct PushResult: Sendable, Hashable, Codable {
+public struct PushResult: Sendable, Hashable {
     /// The name under which the cluster stores the image.
     public var name: String
     /// The digest of its manifest or index.

@@ -268,7 +268,7 @@ extension ClusterClient {
                 try await call { api in
                     try await api.application.create(request) { update in
                         guard !update.message.isEmpty else { return }
-                        await progress(.message((update.slot.isEmpty ? "" : "\(update.slot): ") + update.message))
+                        await progress(.message((update.replica.isEmpty ? "" : "\(update.replica): ") + update.message))
                     }
                 }
                 await progress(.message("\(name): redeployed without \(node)"))

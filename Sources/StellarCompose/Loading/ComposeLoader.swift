@@ -58,7 +58,7 @@ package struct ComposeLoader {
         let directory = directory(of: found.paths)
         let name = name(files: parsed, directory: directory, variables: variables, context: context)
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
-            return ProjectOutline(problem: context.sources.locate(error).description)
+            return ProjectOutline(problem: ComposeError(diagnostics: [context.sources.locate(error)]))
         }
         let model = ModelReader(
             context: context,

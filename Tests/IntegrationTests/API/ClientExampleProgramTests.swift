@@ -108,7 +108,7 @@ struct ClientExampleProgramTests {
         try await client.deploy(app: AppFile.parse(#"{"name": "cron", "services": [\#(job)]}"#))
         let run = try await client.runJob("cron.dump")
         #expect(run.state == .succeeded)
-        try await expectEqual(client.jobs(of: "cron").first?.runs.first, run)
+        try await expectEqual(client.jobs(of: "cron").items.first?.runs.first, run)
         try await client.delete("cron")
     }
 
@@ -166,7 +166,7 @@ struct ClientExampleProgramTests {
                 await #expect(throws: DeployRefusal.self) { try await client.deploy(project) }
 
                 try await expectEqual(client.apps().flatMap(\.replicas).map(\.isReady), [true])
-                try await expectEqual(client.volumes().map(\.role), [.primary])
+                try await expectEqual(client.volumes().items.map(\.role), [.primary])
                 try await expectEqual(client.logs(of: "shop", last: 0, follow: true).first { _ in true }?.text, "tick")
                 let follower = Task { for try await _ in client.logs(of: "shop", follow: true) {} }
                 follower.cancel()

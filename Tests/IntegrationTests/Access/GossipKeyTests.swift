@@ -51,7 +51,7 @@ struct GossipKeyTests {
                 try await node.hasPeerError(first.address)
                 try await expectEqual(node.listed().map(\.node.status), ["alive"])
                 let health = try await node.run("cluster", "health")
-                #expect(health.status == 5 && health.errors.contains(first.address), "\(health)")
+                #expect(health.status == 9 && health.errors.contains(first.address), "\(health)")
             }
             try await wrongName.hasPeerError("no-such-host.invalid")
             try await wrongName.hasPeerError("10.77.0.99:7946")

@@ -186,13 +186,13 @@ struct SecuredClusterTests {
             try await eventually("another node refuses its certificate") {
                 try await third.inside(call).status == Self.refused
             }
-            try await expectEqual(second.listed().map(\.node.id).sorted(), [first.name, second.name])
+            try await expectEqual(second.listed().map(\.node.name).sorted(), [first.name, second.name])
             // The removed node still has its certificate, the old gossip key, and its peers' addresses.
             await third.stop()
             try await third.start()
             try await Task.sleep(for: .seconds(12))
             try await expectValue(third.listed()) {
-                $0.allSatisfy { $0.node.id == third.name || $0.node.status != "alive" }
+                $0.allSatisfy { $0.node.name == third.name || $0.node.status != "alive" }
             }
             try await expectEqual(second.listed().count, 2)
             // With an empty disk it can join again under its name, but only with approval.

@@ -105,7 +105,7 @@ struct StolenNodeTests {
                 )
             }
             let token = try await offline.sctl("access", "grant", "late", "--role", "admin", "--token")
-            try await expectValue(home.listed().first { $0.node.id == offline.name }?.node.status) { $0 == "dead" }
+            try await expectValue(home.listed().first { $0.node.name == offline.name }?.node.status) { $0 == "dead" }
             await offline.stop()
             try FileManager.default.moveItem(
                 atPath: "\(offline.dataDirectory)/pki",

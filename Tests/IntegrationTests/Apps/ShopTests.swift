@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarClient
 import StellarTestKit
 import Testing
 
@@ -179,20 +180,9 @@ struct ShopTests {
 
     // MARK: The scheduled job
 
-    private struct Job: Decodable {
-        struct Run: Decodable {
-            var number: Int
-            var trigger: String
-            var state: String
-        }
-
-        var node: String?
-        var runs: [Run]
-    }
-
-    private func report(on node: ShopLab.Node) async throws -> Job {
+    private func report(on node: ShopLab.Node) async throws -> JobSummary {
         let text = try await node.sctl("jobs", "list", "shop.report", "--output", "json")
-        return try #require(try JSONDecoder().decode([Job].self, from: Data(text.utf8)).first)
+        return try #require(try JSONDecoder().decode(Listing<JobSummary>.self, from: Data(text.utf8)).knownItems.first)
     }
 
     /// The minute of each report, counted from 1970.
@@ -212,7 +202,7 @@ struct ShopTests {
             try await eventually("\(node.name) lists the latest run", every: .milliseconds(300)) {
                 let run = try await report(on: node).runs.first
                 let count = try await reportMinutes(lab).count
-                return run?.number == count && run?.state == "succeeded" && run?.trigger == "schedule"
+                return run?.number == count && run?.state == .succeeded && run?.trigger == "schedule"
             }
         }
     }
@@ -222,7 +212,7 @@ struct ShopTests {
         try await lab.deploy { $0.set("job", of: "report", to: "{manual: true}") }
         let node = lab.cluster.nodes[0]
         try await eventually("no run is in progress", every: .milliseconds(200)) {
-            try await report(on: node).runs.first?.state != "running"
+            try await report(on: node).runs.first?.state != .running
         }
         let count = try await reportMinutes(lab).count
         let orders = try await lab.query("SELECT count(*) FROM orders")[0]

@@ -80,7 +80,7 @@ struct AddressFaultTests {
             try #require(down.status == 0)
             try await first.sees([(alone, "dead"), (second, "alive")])
             try await eventually("it reports both") {
-                let listed = try await alone.listed().filter { $0.node.id != alone.name }
+                let listed = try await alone.listed().filter { $0.node.name != alone.name }
                 return listed.count == 2 && listed.allSatisfy { $0.node.status != "alive" }
             }
             _ = try await alone.inside("ip", "link", "set", "eth0", "up")

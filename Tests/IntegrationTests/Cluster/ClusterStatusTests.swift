@@ -8,7 +8,7 @@ import Testing
 struct ClusterStatusTests {
     private struct Row: Decodable {
         struct Node: Decodable {
-            var id: String
+            var name: String
             var status: String
         }
         struct Store: Decodable {
@@ -67,8 +67,8 @@ struct ClusterStatusTests {
             #expect(reached == [nodes[1].name])
             try await expectValue(nodes[1].sctl("nameserver", "list")) { $0.contains("b.example") }
             let rows = try await status(nodes[0])
-            #expect(rows.first { $0.node.id == "node-2" }?.store?.entries == nil)
-            #expect(rows.first { $0.node.id == "node-2" }?.node.status == "dead")
+            #expect(rows.first { $0.node.name == "node-2" }?.store?.entries == nil)
+            #expect(rows.first { $0.node.name == "node-2" }?.node.status == "dead")
             try await expectValue(nodes[0].run("cluster", "health", "--verbose").output) { $0.contains(" unknown ") }
         }
     }

@@ -28,13 +28,13 @@ struct ClusterTests {
             try await cut.sees([(first, "dead"), (second, "dead")])
             // Commands do not wait for a dead node, and health reports it.
             let health = try await first.run("cluster", "health")
-            #expect(health.status == 5, "\(health)")
+            #expect(health.status == 9, "\(health)")
             #expect(health.errors.contains(cut.name) && health.errors.contains("dead"), "\(health)")
             repeat {
                 try await clock.sleep(for: duration / 10)
                 // Dead nodes stay listed, however long the partition lasts.
                 let seen = try await first.listed()
-                #expect(seen.map(\.node.id) == cluster.nodes.map(\.name) && seen.last?.node.status == "dead")
+                #expect(seen.map(\.node.name) == cluster.nodes.map(\.name) && seen.last?.node.status == "dead")
                 try await expectEqual(cut.listed().map(\.node.status), ["dead", "dead", "alive"])
             } while clock.now < end
             try await cut.replug()
@@ -85,7 +85,7 @@ struct ClusterTests {
             third.flags = []
             try await third.start()
             try await cluster.seeEachOther()
-            let back = try await first.listed().first { $0.node.id == third.name }
+            let back = try await first.listed().first { $0.node.name == third.name }
             #expect(back?.node.address == "10.77.0.33:9000" && back?.node.gossip_address == "10.77.0.33:7946")
 
             await expectEqual(second.stop(), 0)
@@ -93,7 +93,7 @@ struct ClusterTests {
             try await eventually("health does not report a node that left", every: .milliseconds(200)) {
                 let health = try await first.run("cluster", "health")
                 // The health check reports that the live nodes have no containerd.
-                #expect(health.status == 5 && health.errors.contains("\(first.name): "))
+                #expect(health.status == 9 && health.errors.contains("\(first.name): "))
                 return health.errors.contains(second.name) ? nil : true
             }
             try await second.start()
@@ -136,7 +136,7 @@ struct ClusterTests {
             try await expectEqual(first.sctl("node", "remove", "--gone", dead.name), "\(dead.name) removed\n")
             for node in [first, second] {
                 try await eventually("the removal reaches \(node.name)") {
-                    try await node.listed().map(\.node.id) == [first.name, second.name]
+                    try await node.listed().map(\.node.name) == [first.name, second.name]
                 }
             }
 
@@ -192,7 +192,7 @@ struct ClusterTests {
             let conflict = try await eventually("the conflict is shown", every: .milliseconds(200)) {
                 try await first.listed().first { $0.node.conflict != nil }
             }
-            #expect(conflict.node.id == second.name)
+            #expect(conflict.node.name == second.name)
             let addresses = [conflict.node.gossip_address, conflict.node.conflict]
             #expect(Set(addresses) == ["\(second.address):7946", "\(third.address):7946"])
             for node in cluster.nodes {
@@ -201,7 +201,7 @@ struct ClusterTests {
                 }
             }
             let health = try await first.run("cluster", "health")
-            #expect(health.status == 5 && health.errors.contains("--node-name"), "\(health)")
+            #expect(health.status == 9 && health.errors.contains("--node-name"), "\(health)")
         }
     }
 }

@@ -27,7 +27,7 @@ struct HiddenNodeTests {
             try await eventually("the servers are one group, and each site is another") {
                 let listed = try await servers[0].listed()
                 let groups = cluster.nodes.map { node in
-                    listed.first { $0.node.id == node.name }?.node.labels?["stellar.group"] ?? "main"
+                    listed.first { $0.node.name == node.name }?.node.labels?["stellar.group"] ?? "main"
                 }
                 return groups == ["main", "main", "site-\(shop.name)", "site-\(shop.name)", "site-\(remote.name)"]
             }
@@ -127,7 +127,7 @@ extension StellarCluster {
 
 extension StellarCluster.Node {
     fileprivate func connection(to other: StellarCluster.Node) async throws -> String? {
-        try await listed().first { $0.node.id == other.name }?.node.connection
+        try await listed().first { $0.node.name == other.name }?.node.connection
     }
 
     /// Waits until a ping from this node's container subnet to the other node's is answered.

@@ -46,7 +46,7 @@ struct JoinFaultTests {
                 for node in cluster.nodes {
                     try await eventually("every node sees every node", within: .seconds(180), every: .milliseconds(200))
                     {
-                        let alive = try await node.listed().filter { $0.node.status == "alive" }.map(\.node.id)
+                        let alive = try await node.listed().filter { $0.node.status == "alive" }.map(\.node.name)
                         return Set(alive) == names.union([seed.name])
                     }
                 }

@@ -155,7 +155,7 @@ struct EnvironmentTests {
                     sleep 2; sctl down -v --yes
                     for volume in a b; do
                         oldest=$(sctl volumes list --trash -o json site.$volume |
-                            python3 -c 'import json, sys; print(min(json.load(sys.stdin), key=lambda i: i["trashed_at"])["item"])')
+                            python3 -c 'import json, sys; print(min(json.load(sys.stdin)["items"], key=lambda i: i["trashed_at"])["item"])')
                         sctl volumes undelete site.$volume --item $oldest --yes
                     done
                     sctl deploy; test "$(keys)" = "$first"

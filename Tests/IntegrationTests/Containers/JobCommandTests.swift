@@ -45,6 +45,7 @@ struct JobCommandTests {
             _ = await worker.stop()
             let stored = try await front.run("jobs", "logs", "shop.report")
             #expect(stored.output.hasSuffix("30\ndone\n") && stored.errors.contains("only the last lines"), "\(stored)")
+            #expect(stored.status == 11)
         }
     }
 }

@@ -186,7 +186,7 @@ struct CNIFaultTests {
         try plugins.remove("bridge")
         try await host.start()
         let health = try await host.run("cluster", "health")
-        #expect(health.status == 5)
+        #expect(health.status == 9)
         #expect(health.errors.contains("CNI plugin bridge"), "\(health.errors)")
         try await expectFailure(host, file, naming: ["CNI plugin bridge"], before: before)
         try plugins.restore("bridge")
@@ -284,7 +284,7 @@ struct CNIFaultTests {
         await host.stop()
         try await host.start()
         try await expectFailure(host, file, naming: names, before: before)
-        try await expectStatus(host.run("cluster", "health"), 5)
+        try await expectStatus(host.run("cluster", "health"), 9)
         try await ChildProcess.check("ip", ["address", "del", foreign, "dev", host.bridge])
         try await expectSuccess(host, file, before: before)
         try await eventually("names are resolved", within: .seconds(60)) {
@@ -357,7 +357,7 @@ struct CNIFaultTests {
         }
         try await host.start()
         let health = try await host.run("cluster", "health")
-        #expect(health.status == 5)
+        #expect(health.status == 9)
         #expect(health.errors.contains("\(gateway):53/udp"), "\(health.errors)")
         // The app still runs, and the create warns about the nameserver.
         let created = try await host.run("apps", "create", "-f", file)

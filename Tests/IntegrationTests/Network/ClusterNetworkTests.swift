@@ -41,7 +41,7 @@ struct ClusterNetworkTests {
             inner.flags += ["--join", String(token.dropLast())]
             try await inner.start()
             try await cluster.seeEachOther()
-            let seen = try await second.listed().first { $0.node.id == inner.name }
+            let seen = try await second.listed().first { $0.node.name == inner.name }
             #expect(seen?.node.gossip_address == "10.77.0.200:17946" && seen?.node.address == "10.77.0.200:9000")
             inner.kill()
             try await second.sees([(inner, "dead")])

@@ -192,7 +192,7 @@ struct ProxyRequestTests {
                     /^[^\n]*POST deaf.test.*connection_refused\s*$/
                 )
             }
-            try await expectValue(lab.node.run("proxy", "logs", "nothing").errors) { $0.contains("no app named") }
+            try await expectValue(lab.node.run("proxy", "logs", "nothing").errors) { $0.contains("nothing not found") }
             let cancelled = try await lab.send("GET / HTTP/1.1\r\nHost: patient.test\r\n\r\n", hangingUp: true)
             #expect(cancelled.hasSuffix("closed\n"), "a cancelled request is not retried")
 

@@ -4,6 +4,10 @@ import Testing
 
 /// A row of `sctl images list`.
 struct ListedImage: Decodable {
+    fileprivate struct List: Decodable {
+        var items: [ListedImage]
+    }
+
     var name: String
     var digest: String
     var nodes: [String]
@@ -21,7 +25,8 @@ extension StellarCluster {
 
 extension StellarCluster.Node {
     func images() async throws -> [ListedImage] {
-        try JSONDecoder().decode([ListedImage].self, from: Data(try await sctl("images", "list", "-o", "json").utf8))
+        let text = try await sctl("images", "list", "-o", "json")
+        return try JSONDecoder().decode(ListedImage.List.self, from: Data(text.utf8)).items
     }
 
     /// Deploys an app with one idle replica on each of `nodes`.

@@ -5,7 +5,7 @@ import Testing
 /// A node in the output of `sctl cluster nodes --output json`.
 struct ListedNode: Decodable, Equatable {
     struct Node: Decodable, Equatable {
-        var id: String
+        var name: String
         var address: String?
         var status: String
         var last_seen: String?
@@ -36,7 +36,7 @@ extension StellarCluster.Node {
     func sees(_ wanted: [(StellarCluster.Node, String)]) async throws -> [String: ListedNode] {
         let names = wanted.map { "\($0.0.name) \($0.1)" }.joined(separator: ", ")
         return try await eventually("\(name) sees \(names)", within: .seconds(180), every: .milliseconds(200)) {
-            let found = Dictionary(try await listed().map { ($0.node.id, $0) }, uniquingKeysWith: { $1 })
+            let found = Dictionary(try await listed().map { ($0.node.name, $0) }, uniquingKeysWith: { $1 })
             return wanted.allSatisfy { found[$0.0.name]?.node.status == $0.1 } ? found : nil
         }
     }

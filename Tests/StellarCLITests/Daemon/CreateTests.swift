@@ -17,7 +17,7 @@ struct CreateTests {
 
     private static func progress(_ change: (inout ApplicationCreateProgress) -> Void) -> ApplicationCreateProgress {
         var progress = ApplicationCreateProgress()
-        progress.slot = "example.redis.0"
+        progress.replica = "example.redis.0"
         change(&progress)
         return progress
     }

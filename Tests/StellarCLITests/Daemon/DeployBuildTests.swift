@@ -86,25 +86,30 @@ struct DeployBuildTests {
     /// Runs `body` with a project whose builder is a shell script, which gets the directory as `$dir`.
     private func withProject(
         builder script: String,
+        ports: String = "",
         plan: @escaping @Sendable () async throws -> Void = {},
         _ body: (Deployment, _ directory: String) async throws -> Void
     ) async throws {
         try await ScriptedDaemon.with { daemon in
             [
                 daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) -> ApplicationGetResponse in
-                    throw RPCError(.notFound, "no such app")
+                    let old = App(name: "shop", services: [Service(name: "web", image: "nginx")])
+                    return .with { $0.application.definition = ApplicationCreateRequest(AppSpec(old)) }
                 },
-                .unary(StellarMethods.Application.plan) { (_: ApplicationPlanRequest, _) in
-                    try await plan()
-                    return ApplicationPlanResponse()
-                },
+                (
+                    StellarMethods.Application.plan,
+                    .unary(StellarMethods.Application.plan.name) { (_: ApplicationPlanRequest, _) in
+                        try await plan()
+                        return ApplicationPlanResponse()
+                    }
+                ),
                 daemon.accepts(StellarMethods.Images.platforms, Google_Protobuf_Empty.self),
                 daemon.accepts(StellarMethods.Images.versions, ImagesPushStart.self),
             ]
         } _: { address, _ in
             try await TemporaryDirectory.with { directory in
                 try TemporaryDirectory.write(
-                    "{name: shop, services: {web: {build: .}}}".utf8,
+                    "{name: shop, services: {web: {build: ., ports: [\(ports)]}}}".utf8,
                     to: "\(directory)/compose.yaml"
                 )
                 let program = "\(directory)/docker"
@@ -138,6 +143,18 @@ struct DeployBuildTests {
             #expect(error?.service == "shop.web" && error?.log == ["one", "two", "three"])
             #expect(lines.withLock { $0 } == error?.log)
         }
+    }
+
+    /// The new port makes the preparation ask for a plan.
+    @Test func aPlanIsNotRepeatedDuringTheBuild() async throws {
+        let plans = Atomic(0)
+        try await withProject(builder: "sleep 0.5; exit 1", ports: "'8080:80'") {
+            plans.add(1, ordering: .relaxed)
+        } _: { deployment, _ in
+            await #expect(throws: BuildError.self) { try await deployment.run() }
+        }
+        let count = plans.load(ordering: .relaxed)
+        #expect(count == 1)
     }
 
     @Test func cancellingTheTaskStopsTheBuilder() async throws {

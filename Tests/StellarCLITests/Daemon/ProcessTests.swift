@@ -76,7 +76,7 @@ struct ProcessTests {
                 daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) {
                     try await $0.send(
                         ApplicationCreateProgress.with {
-                            $0.slot = "example.web.0"; $0.state = "pulling"
+                            $0.replica = "example.web.0"; $0.state = "pulling"
                         }
                     )
                     try await Task.sleep(for: .seconds(3600))

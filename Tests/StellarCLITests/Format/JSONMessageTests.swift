@@ -55,6 +55,7 @@ struct JSONMessageTests {
             service.jsonText() == #"""
                 {
                   "name": "shop.web.0",
+                  "kind": "replica",
                   "labels": {
                     "a": "b=c",
                     "plain": "",
@@ -75,7 +76,7 @@ struct JSONMessageTests {
         )
     }
 
-    @Test("The options of an SRV record are typed, a time is RFC 3339, a duration as in the app file")
+    @Test("The options of an SRV record are typed, a time is RFC 3339, a duration is in seconds")
     func values() {
         let record = NameserverRecord.with { record in
             (record.type, record.name, record.value, record.ttl) = (.srv, "_a._tcp.x", "y", 5)
@@ -86,7 +87,8 @@ struct JSONMessageTests {
         #expect(JSONNode(record.json).text(indented: false).filter { $0 != " " }.contains(options))
         let time = Google_Protobuf_Timestamp.with { $0.seconds = 1_000_000_000 }
         #expect(time.json == .string("2001-09-09T01:46:40Z"))
-        #expect(Google_Protobuf_Duration.with { ($0.seconds, $0.nanos) = (1, 500_000_000) }.json == .string("1.5s"))
+        let upstream = ProxyUpstream.with { $0.latency = .init(seconds: 1, nanos: 500_000_000) }
+        #expect(JSONNode(upstream.json)["latency_seconds"]?.value == .number("1.5"))
     }
 
     @Test(arguments: [

@@ -50,9 +50,9 @@ struct ClusterQuarantineTests {
             ]
         } _: { address, _ in
             let transcript = Transcript()
-            await expectEqual(transcript.sctl("-a", address, "cluster", "quarantine", "list", "-o", "json"), .ok)
+            await expectEqual(transcript.sctl("-a", address, "cluster", "quarantine", "list", "-o", "json"), .partial)
             #expect(transcript.out.contains(#""id": "c/18f3""#) && transcript.out.contains(#""deletes": true"#))
-            #expect(transcript.error.contains("d: skipped because the node is down"))
+            #expect(transcript.error.contains("from d are missing: skipped because the node is down"))
         }
     }
 

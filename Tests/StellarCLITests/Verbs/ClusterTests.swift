@@ -73,20 +73,20 @@ struct ClusterTests {
         var nodes = Self.nodes
         nodes[0].node.conflict = "10.0.1.40:7946"
         #expect(NodeList.table(nodes, now: 1000).contains(" alive, name also at 10.0.1.40:7946 "))
-        let words = ClusterHealth.unwell(nodes)
+        let words = nodes.flatMap(\.problems)
         #expect(words.count == 1 && words[0].contains("10.0.1.40:7946") && words[0].contains("--node-name"), "\(words)")
     }
 
     @Test("health: problems by node")
     func health() {
         var nodes = Self.nodes
-        #expect(ClusterHealth.unwell(nodes).isEmpty)
+        #expect(nodes.flatMap(\.problems).isEmpty)
         nodes[0].health.problems = ["nameserver: 172.16.0.1:53/udp is taken"]
         nodes[1].node.status = "suspect"
         nodes[1].node.reason = "it does not respond to pings"
         nodes.append(Self.absent("left"))
         #expect(
-            ClusterHealth.unwell(nodes) == [
+            nodes.flatMap(\.problems) == [
                 "ctr-00: nameserver: 172.16.0.1:53/udp is taken", "ctr-01 is suspect: it does not respond to pings",
             ]
         )

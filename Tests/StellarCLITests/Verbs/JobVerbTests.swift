@@ -31,6 +31,7 @@ import Testing
                 daemon.accepts(StellarMethods.Jobs.list, JobsListRequest.self),
                 daemon.accepts(StellarMethods.Secrets.list, SecretsListRequest.self),
                 daemon.accepts(StellarMethods.Volumes.list, VolumeListRequest.self),
+                daemon.accepts(StellarMethods.Application.get, ApplicationGetRequest.self),
             ]
         } _: { address, daemon in
             try await TemporaryDirectory.with { directory in
@@ -38,7 +39,7 @@ import Testing
                 try TemporaryDirectory.write("{name: staging, services: {web: {image: i}}}".utf8, to: file)
                 let arguments = ["-a", address, "-f", file, group, "list"] + (allApps ? ["--all-apps"] : [])
                 await expectEqual(SctlMain.run(arguments: arguments, console: Transcript().console), .ok)
-                #expect(daemon.requests.last?.contains("staging") == !allApps, "\(daemon.requests)")
+                #expect(daemon.requests.first?.contains("staging") == !allApps, "\(daemon.requests)")
             }
         }
     }
@@ -71,7 +72,7 @@ import Testing
     @Test(arguments: [("shop.backup.1000007", true), ("shop.backup.7", false)])
     func logLinesOfARunHaveItsNumber(container: String, isRun: Bool) {
         let record = ReplicaLogRecord.with { $0.replica = container }
-        #expect(record.jsonText().contains(#""run_number": 7"#) == isRun)
+        #expect(record.jsonText().contains(#""run": 7"#) == isRun)
     }
 
     @Test func tablesShowSchedulesAndRuns() {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import StellarAPI
+import StellarCore
 import StellarTestKit
 import SwiftProtobuf
 import Testing
@@ -66,7 +67,7 @@ struct LogVerbTests {
     @Test("As JSON, each line is an object")
     func json() {
         var printer = LogPrinter(isJSON: true)
-        let line = #"{"time":"2026-12-23T04:26:40Z","replica":"x","node":"ctr-00","stream":"stderr","text":"\"q\""}"#
+        let line = #"{"time":"2026-12-23T04:26:40Z","name":"x","node":"ctr-00","stream":"stderr","text":"\"q\""}"#
         #expect(text(printer.lines([record("x", "\"q\"", error: true)])) == line + "\n")
     }
 
@@ -120,9 +121,12 @@ struct LogVerbTests {
         #expect(bounds[0] <= 123_456_789 && bounds[1] >= 123_456_789)
     }
 
-    @Test func aResultSurvivesEncodingWithoutItsMessage() throws {
-        let line = LogLine(record("shop.web.0", "one"))
-        try expectEqual(JSONDecoder().decode(LogLine.self, from: JSONEncoder().encode(line)), line)
+    @Test func aLineKeepsItsBytesAndItsRun() throws {
+        var message = record("shop.migrate.1000007", "")
+        message.text = Data([0x61, 0xFF])
+        let line = try JSONDecoder().decode(LogLine.self, from: JSONEncoder().encode(LogLine(json: message)))
+        #expect(line == LogLine(json: message) && line.bytes == [0x61, 0xFF] && line.text == "a\u{FFFD}")
+        #expect(line.replica.description == "shop.migrate.0" && line.run == 7)
     }
 
     @Test func sinceAcceptsPrintedTimestamps() throws {

@@ -169,16 +169,16 @@ struct MembershipVerbTests {
                     .with {
                         $0.images = [.with { $0.name = "registry.test/shop:1" }]
                         $0.missing = [
-                            .with { ($0.id, $0.status, $0.reason) = ("ctr-02", "dead", "it does not respond to pings") }
+                            ClusterMissingNode("ctr-02", reason: "it does not respond to pings")
                         ]
                     }
                 }
             ]
         } _: { address, _ in
             let transcript = Transcript()
-            await expectEqual(transcript.sctl("-a", address, "images", "list"), .ok)
+            await expectEqual(transcript.sctl("-a", address, "images", "list"), .partial)
             #expect(transcript.out.contains("registry.test/shop") && !transcript.out.contains("ctr-02"))
-            #expect(transcript.error == "no results from ctr-02 (dead): it does not respond to pings\n")
+            #expect(transcript.error == "Error: results from ctr-02 are missing: it does not respond to pings\n")
         }
     }
 

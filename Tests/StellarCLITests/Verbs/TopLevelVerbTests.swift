@@ -47,7 +47,7 @@ struct TopLevelVerbTests {
                     daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
                         try await writer.send(
                             ApplicationCreateProgress.with {
-                                $0.slot = "shop.job.0"
+                                $0.replica = "shop.job.0"
                                 $0.state = "running"
                                 $0.log = ["migrated"]
                             }

@@ -15,17 +15,20 @@ struct TopTests {
         }
     }
 
-    @Test func jsonOutputWarnsAboutMissingNodes() async throws {
+    @Test func jsonOutputNamesMissingNodes() async throws {
         try await ScriptedDaemon.with { daemon in
             [
                 daemon.unary(StellarMethods.Replicas.usage) { (_: ReplicaUsageRequest) in
-                    ReplicaUsageResponse.with { $0.missing = ["n2 is unreachable"] }
+                    ReplicaUsageResponse.with { $0.missing = [ClusterMissingNode("n2", reason: "it is down")] }
                 }
             ]
         } _: { address, _ in
             let transcript = Transcript()
-            await expectEqual(transcript.sctl("-a", address, "top", "-o", "json"), .ok)
-            #expect(transcript.error.contains("n2 is unreachable") && !transcript.out.contains("n2"))
+            await expectEqual(transcript.sctl("-a", address, "top", "-o", "json"), .partial)
+            #expect(
+                transcript.error.contains(#""missing_nodes":[{"name":"n2""#)
+                    && transcript.out.contains(#""name": "n2""#)
+            )
         }
     }
 

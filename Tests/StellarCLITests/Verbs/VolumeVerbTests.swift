@@ -159,7 +159,7 @@ struct VolumeVerbTests {
                 let transcript = Transcript()
                 await expectEqual(
                     transcript.sctl("-a", address, "cluster", "health"),
-                    (problems.isEmpty ? .ok : .unavailable)
+                    (problems.isEmpty ? .ok : .notRunning)
                 )
                 #expect(transcript.error.hasPrefix("a copy is overdue\n"))
                 #expect(transcript.error.contains(Self.problem) == !problems.isEmpty)

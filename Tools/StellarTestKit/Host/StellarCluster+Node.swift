@@ -220,9 +220,15 @@ extension StellarCluster {
         }
 
         /// Runs `sctl` on this node, which must succeed, and returns its standard output.
+        ///
+        /// The result may be partial (exit code 11), because many tests read logs and lists while a node is down.
         @discardableResult
         package func sctl(_ arguments: String...) async throws -> String {
-            try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)
+            let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)
+            guard result.status == 0 || result.status == 11 else {
+                throw ChildProcess.Failure(command: ["sctl", "--addr", socket] + arguments, result: result)
+            }
+            return result.output
         }
 
         /// Runs a program in this node's network namespace; it may fail.

@@ -21,9 +21,9 @@ struct Autoscaler {
     var previous: [ReplicaResourceUsage] = []
     var needs: [Int] = []
 
-    /// The cores that each replica has used since the last round. One that has just started has no figure yet.
+    /// The cores that each replica has used since the last round. One that has just started or is unreachable has no figure.
     mutating func measure() async throws -> [Double] {
-        let current = try await client.usage(of: service)
+        let current = try await client.usage(of: service).knownItems
         defer { previous = current }
         return current.compactMap { new in
             guard let old = previous.first(where: { $0.id == new.id && $0.node == new.node }),

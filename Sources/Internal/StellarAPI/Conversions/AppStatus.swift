@@ -1,5 +1,5 @@
 package import StellarCore
-import SwiftProtobuf
+package import SwiftProtobuf
 
 extension ApplicationApp {
     package var state: AppState {
@@ -15,6 +15,28 @@ extension ApplicationApp {
             (ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec)?.job != nil
         }
         return Set(jobs.map(\.name))
+    }
+
+    /// The sorted names of the services that have replicas. The API's `services` has one entry for each replica.
+    package var serviceNames: [String] { Set(services.map { ContainerID($0.name)?.service ?? $0.name }).sorted() }
+
+    /// The replicas that should be running, which leaves out jobs and replicas that have finished.
+    package var servingReplicas: [RuntimeReplicaStatus] {
+        let jobs = jobReplicas
+        return services.filter { $0.hasStatus && $0.status.replicaState != .stopped && !jobs.contains($0.name) }
+            .map(\.status)
+    }
+
+    /// When all of the app's unavailable nodes were last known to be alive; nil if there are none, or that is unknown.
+    package var lastSeen: Google_Protobuf_Timestamp? {
+        services.map(\.status).filter { $0.isNodeUnavailable && $0.hasNodeLastSeen }.map(\.nodeLastSeen)
+            .min { $0.seconds < $1.seconds }
+    }
+
+    /// The app's URLs, without duplicates. See ``RuntimeEndpoint/url(at:)``.
+    package func urls(at proxy: ProxyStatusResponse?) -> [String] {
+        var seen: Set<String> = []
+        return services.flatMap(\.endpoints).compactMap { $0.url(at: proxy) }.filter { seen.insert($0).inserted }
     }
 
     /// The app's status in one line, such as `running` or `2 of 3 running, 1 unhealthy`. Empty if the daemon reports no

@@ -12,9 +12,12 @@ extension ClusterNode {
 }
 
 extension Node {
-    /// Creates a node from a protobuf message. Its `capacity` is `nil`.
+    /// Creates a node from a protobuf message.
     public init(_ message: ClusterNode) {
         self.init(id: message.id, address: message.address, labels: Labels(message.labels))
+        guard message.hasCapacity else { return }
+        let reported = message.capacity
+        capacity = NodeCapacity(platform: reported.platform, cpuMillis: reported.cpuMillis, memory: reported.memory)
     }
 }
 

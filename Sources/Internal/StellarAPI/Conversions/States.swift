@@ -23,8 +23,9 @@ extension RuntimeReplicaStatus {
 
     package var isUnknown: Bool { state == Self.unknownState || isNodeUnavailable }
 
-    /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
+    /// The state in tables and in JSON. The API reports both a finished replica and a job between runs as `stopped`.
     package var displayState: String {
+        if isNodeUnavailable { return Self.unknownState }
         guard replicaState == .stopped else { return state }
         return restingState.isEmpty ? RestingState.completed.rawValue : restingState
     }

@@ -352,6 +352,9 @@ public nonisolated struct AccessStatusResponse: Sendable {
   /// The join tokens that have not expired or been used up.
   public var tokens: [AccessToken] = []
 
+  /// The nodes that did not respond, at which more hosts may be waiting.
+  public var missing: [ClusterMissingNode] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1311,7 +1314,7 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
 
 nonisolated extension AccessStatusResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".StatusResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{3}window_end\0\u{1}waiting\0\u{1}tokens\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}cluster\0\u{3}window_end\0\u{1}waiting\0\u{1}tokens\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1323,6 +1326,7 @@ nonisolated extension AccessStatusResponse: SwiftProtobuf.Message, SwiftProtobuf
       case 2: try { try decoder.decodeSingularMessageField(value: &self._windowEnd) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.waiting) }()
       case 4: try { try decoder.decodeRepeatedMessageField(value: &self.tokens) }()
+      case 5: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -1345,6 +1349,9 @@ nonisolated extension AccessStatusResponse: SwiftProtobuf.Message, SwiftProtobuf
     if !self.tokens.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.tokens, fieldNumber: 4)
     }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1353,6 +1360,7 @@ nonisolated extension AccessStatusResponse: SwiftProtobuf.Message, SwiftProtobuf
     if lhs._windowEnd != rhs._windowEnd {return false}
     if lhs.waiting != rhs.waiting {return false}
     if lhs.tokens != rhs.tokens {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

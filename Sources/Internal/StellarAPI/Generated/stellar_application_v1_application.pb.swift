@@ -190,9 +190,9 @@ public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
   // methods supported on all messages.
 
   /// The replica's ID, such as example.redis.0; empty for an update about the whole app.
-  public var slot: String {
-    get {_storage._slot}
-    set {_uniqueStorage()._slot = newValue}
+  public var replica: String {
+    get {_storage._replica}
+    set {_uniqueStorage()._replica = newValue}
   }
 
   /// The replica's node, or the called node if the update is not about a placed replica. May be empty for a warning.
@@ -842,7 +842,7 @@ public nonisolated struct ApplicationPlanStep: Sendable {
   // methods supported on all messages.
 
   /// The replica's ID, such as example.redis.0. For a pre_start step, app.service.
-  public var slot: String = String()
+  public var replica: String = String()
 
   /// The node on which the action takes place. Empty for a pre_start step, whose node is chosen when it starts.
   public var node: String = String()
@@ -1214,10 +1214,10 @@ nonisolated extension ApplicationProvenance: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0\u{3}resting_state\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0\u{3}resting_state\0")
 
   fileprivate class _StorageClass {
-    var _slot: String = String()
+    var _replica: String = String()
     var _node: String = String()
     var _state: String = String()
     var _layer: String = String()
@@ -1240,7 +1240,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
     private init() {}
 
     init(copying source: _StorageClass) {
-      _slot = source._slot
+      _replica = source._replica
       _node = source._node
       _state = source._state
       _layer = source._layer
@@ -1271,7 +1271,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
         // allocates stack space for every case branch when no optimizations are
         // enabled. https://github.com/apple/swift-protobuf/issues/1034
         switch fieldNumber {
-        case 1: try { try decoder.decodeSingularStringField(value: &_storage._slot) }()
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._replica) }()
         case 2: try { try decoder.decodeSingularStringField(value: &_storage._node) }()
         case 3: try { try decoder.decodeSingularStringField(value: &_storage._state) }()
         case 4: try { try decoder.decodeSingularStringField(value: &_storage._layer) }()
@@ -1296,8 +1296,8 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       // allocates stack space for every if/case branch local when no optimizations
       // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
       // https://github.com/apple/swift-protobuf/issues/1182
-      if !_storage._slot.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._slot, fieldNumber: 1)
+      if !_storage._replica.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._replica, fieldNumber: 1)
       }
       if !_storage._node.isEmpty {
         try visitor.visitSingularStringField(value: _storage._node, fieldNumber: 2)
@@ -1344,7 +1344,7 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
         let _storage = _args.0
         let rhs_storage = _args.1
-        if _storage._slot != rhs_storage._slot {return false}
+        if _storage._replica != rhs_storage._replica {return false}
         if _storage._node != rhs_storage._node {return false}
         if _storage._state != rhs_storage._state {return false}
         if _storage._layer != rhs_storage._layer {return false}
@@ -2227,7 +2227,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanStep"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}slot\0\u{1}node\0\u{1}action\0\u{1}note\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}action\0\u{1}note\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2235,7 +2235,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.slot) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.replica) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.action) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.note) }()
@@ -2245,8 +2245,8 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.slot.isEmpty {
-      try visitor.visitSingularStringField(value: self.slot, fieldNumber: 1)
+    if !self.replica.isEmpty {
+      try visitor.visitSingularStringField(value: self.replica, fieldNumber: 1)
     }
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
@@ -2261,7 +2261,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public static func ==(lhs: ApplicationPlanStep, rhs: ApplicationPlanStep) -> Bool {
-    if lhs.slot != rhs.slot {return false}
+    if lhs.replica != rhs.replica {return false}
     if lhs.node != rhs.node {return false}
     if lhs.action != rhs.action {return false}
     if lhs.note != rhs.note {return false}

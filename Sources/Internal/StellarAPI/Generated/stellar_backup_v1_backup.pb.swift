@@ -348,11 +348,25 @@ public nonisolated struct BackupListResponse: Sendable {
   /// Clears the value of `options`. Subsequent reads from it will return its default value.
   public mutating func clearOptions() {self._options = nil}
 
+  /// The state of scheduled backups: ok, off, paused, damaged, failed, overdue or maintenance_failed.
+  public var state: String = String()
+
+  /// When the last complete backup started. Absent if there is none, or scheduled backups are off.
+  public var lastSuccess: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_lastSuccess ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_lastSuccess = newValue}
+  }
+  /// Returns true if `lastSuccess` has been explicitly set.
+  public var hasLastSuccess: Bool {self._lastSuccess != nil}
+  /// Clears the value of `lastSuccess`. Subsequent reads from it will return its default value.
+  public mutating func clearLastSuccess() {self._lastSuccess = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _options: BackupOptions? = nil
+  fileprivate var _lastSuccess: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 /// The request for Backups.Restore.
@@ -999,7 +1013,7 @@ nonisolated extension BackupPart: SwiftProtobuf.Message, SwiftProtobuf._MessageI
 
 nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}url\0\u{1}backups\0\u{1}warnings\0\u{1}options\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}url\0\u{1}backups\0\u{1}warnings\0\u{1}options\0\u{1}state\0\u{3}last_success\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1011,6 +1025,8 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.backups) }()
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 4: try { try decoder.decodeSingularMessageField(value: &self._options) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.state) }()
+      case 6: try { try decoder.decodeSingularMessageField(value: &self._lastSuccess) }()
       default: break
       }
     }
@@ -1033,6 +1049,12 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     try { if let v = self._options {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
     } }()
+    if !self.state.isEmpty {
+      try visitor.visitSingularStringField(value: self.state, fieldNumber: 5)
+    }
+    try { if let v = self._lastSuccess {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1041,6 +1063,8 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.backups != rhs.backups {return false}
     if lhs.warnings != rhs.warnings {return false}
     if lhs._options != rhs._options {return false}
+    if lhs.state != rhs.state {return false}
+    if lhs._lastSuccess != rhs._lastSuccess {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -23,68 +23,154 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
 }
 
 /// A member of the cluster, as the called node sees it.
-public nonisolated struct ClusterNode: Sendable {
+public nonisolated struct ClusterNode: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   /// The node's name.
-  public var id: String = String()
+  public var id: String {
+    get {_storage._id}
+    set {_uniqueStorage()._id = newValue}
+  }
 
   /// The gRPC address, as host:port; empty if the node advertises none.
-  public var address: String = String()
+  public var address: String {
+    get {_storage._address}
+    set {_uniqueStorage()._address = newValue}
+  }
 
   /// The labels that the node advertises, with the changes made by Label.
-  public var labels: Dictionary<String,String> = [:]
+  public var labels: Dictionary<String,String> {
+    get {_storage._labels}
+    set {_uniqueStorage()._labels = newValue}
+  }
 
   /// alive; suspect (it missed a probe, but can still refute that); dead (declared down by gossip); left (it left
   /// voluntarily); or unreachable (the called node got no response from it).
-  public var status: String = String()
+  public var status: String {
+    get {_storage._status}
+    set {_uniqueStorage()._status = newValue}
+  }
 
   /// When the node was last known to be alive.
   public var lastSeen: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_lastSeen ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_lastSeen = newValue}
+    get {_storage._lastSeen ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_uniqueStorage()._lastSeen = newValue}
   }
   /// Returns true if `lastSeen` has been explicitly set.
-  public var hasLastSeen: Bool {self._lastSeen != nil}
+  public var hasLastSeen: Bool {_storage._lastSeen != nil}
   /// Clears the value of `lastSeen`. Subsequent reads from it will return its default value.
-  public mutating func clearLastSeen() {self._lastSeen = nil}
+  public mutating func clearLastSeen() {_uniqueStorage()._lastSeen = nil}
 
   /// The gossip address of another live node that has the same name; empty if there is none.
-  public var conflict: String = String()
+  public var conflict: String {
+    get {_storage._conflict}
+    set {_uniqueStorage()._conflict = newValue}
+  }
 
   /// Why the node is down, why a call to it failed, or that it cannot write to its disk. Empty if the node is healthy.
-  public var reason: String = String()
+  public var reason: String {
+    get {_storage._reason}
+    set {_uniqueStorage()._reason = newValue}
+  }
 
   /// The gossip address, host:port.
-  public var gossipAddress: String = String()
+  public var gossipAddress: String {
+    get {_storage._gossipAddress}
+    set {_uniqueStorage()._gossipAddress = newValue}
+  }
 
   /// cordoned (it gets no new replicas), draining (its replicas are moving to other nodes), or empty. Set only by Nodes
   /// and Health.
-  public var scheduling: String = String()
+  public var scheduling: String {
+    get {_storage._scheduling}
+    set {_uniqueStorage()._scheduling = newValue}
+  }
 
   /// The IP addresses at which visitors and clients reach the node, IPv4 first. Empty if it accepts no connections from
   /// outside its network. This and the next two fields are set only by Nodes and Health.
-  public var publicAddresses: [String] = []
+  public var publicAddresses: [String] {
+    get {_storage._publicAddresses}
+    set {_uniqueStorage()._publicAddresses = newValue}
+  }
 
   /// The IP addresses of the node's interfaces. The preferred one is first.
-  public var localAddresses: [String] = []
+  public var localAddresses: [String] {
+    get {_storage._localAddresses}
+    set {_uniqueStorage()._localAddresses = newValue}
+  }
 
   /// The TCP port of the node's API; 0 if the node has not reported its addresses yet.
-  public var apiPort: UInt32 = 0
+  public var apiPort: UInt32 {
+    get {_storage._apiPort}
+    set {_uniqueStorage()._apiPort = newValue}
+  }
 
   /// How the answering node reaches this one: "direct" or "via NODE". Empty for itself and for a node that is down.
-  public var connection: String = String()
+  public var connection: String {
+    get {_storage._connection}
+    set {_uniqueStorage()._connection = newValue}
+  }
 
   /// The node through which the answering node reaches this one, if any.
-  public var relay: String = String()
+  public var relay: String {
+    get {_storage._relay}
+    set {_uniqueStorage()._relay = newValue}
+  }
+
+  /// Absent if the node has not reported it yet. Set only by Nodes and Health.
+  public var capacity: ClusterCapacity {
+    get {_storage._capacity ?? ClusterCapacity()}
+    set {_uniqueStorage()._capacity = newValue}
+  }
+  /// Returns true if `capacity` has been explicitly set.
+  public var hasCapacity: Bool {_storage._capacity != nil}
+  /// Clears the value of `capacity`. Subsequent reads from it will return its default value.
+  public mutating func clearCapacity() {_uniqueStorage()._capacity = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _lastSeen: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
+}
+
+/// What the scheduler can place on a node.
+public nonisolated struct ClusterCapacity: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Such as linux/amd64.
+  public var platform: String = String()
+
+  /// The number of CPUs, in thousandths.
+  public var cpuMillis: UInt64 = 0
+
+  /// The memory that containers may use, in bytes.
+  public var memory: UInt64 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// A node whose part of a result is missing. A response without any is complete.
+public nonisolated struct ClusterMissingNode: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The node's name.
+  public var name: String = String()
+
+  /// Why its part is missing.
+  public var reason: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// The request for Cluster.Nodes.
@@ -529,41 +615,39 @@ public nonisolated struct ClusterStatusResponse: Sendable {
 }
 
 /// One node's copy of the store.
-public nonisolated struct ClusterNodeStatus: @unchecked Sendable {
+public nonisolated struct ClusterNodeStatus: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   public var node: ClusterNode {
-    get {_storage._node ?? ClusterNode()}
-    set {_uniqueStorage()._node = newValue}
+    get {_node ?? ClusterNode()}
+    set {_node = newValue}
   }
   /// Returns true if `node` has been explicitly set.
-  public var hasNode: Bool {_storage._node != nil}
+  public var hasNode: Bool {self._node != nil}
   /// Clears the value of `node`. Subsequent reads from it will return its default value.
-  public mutating func clearNode() {_uniqueStorage()._node = nil}
+  public mutating func clearNode() {self._node = nil}
 
   /// Unset if the node did not respond.
   public var store: ClusterStoreStatus {
-    get {_storage._store ?? ClusterStoreStatus()}
-    set {_uniqueStorage()._store = newValue}
+    get {_store ?? ClusterStoreStatus()}
+    set {_store = newValue}
   }
   /// Returns true if `store` has been explicitly set.
-  public var hasStore: Bool {_storage._store != nil}
+  public var hasStore: Bool {self._store != nil}
   /// Clears the value of `store`. Subsequent reads from it will return its default value.
-  public mutating func clearStore() {_uniqueStorage()._store = nil}
+  public mutating func clearStore() {self._store = nil}
 
   /// The writes that this node lacks, by origin. Empty if it is in sync with all nodes that responded.
-  public var behind: [ClusterStoreLag] {
-    get {_storage._behind}
-    set {_uniqueStorage()._behind = newValue}
-  }
+  public var behind: [ClusterStoreLag] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _node: ClusterNode? = nil
+  fileprivate var _store: ClusterStoreStatus? = nil
 }
 
 /// The replication status that a node reports for its store.
@@ -947,7 +1031,175 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.cluster.v1"
 
 nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Node"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0\u{1}relay\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0\u{1}relay\0\u{1}capacity\0")
+
+  fileprivate class _StorageClass {
+    var _id: String = String()
+    var _address: String = String()
+    var _labels: Dictionary<String,String> = [:]
+    var _status: String = String()
+    var _lastSeen: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+    var _conflict: String = String()
+    var _reason: String = String()
+    var _gossipAddress: String = String()
+    var _scheduling: String = String()
+    var _publicAddresses: [String] = []
+    var _localAddresses: [String] = []
+    var _apiPort: UInt32 = 0
+    var _connection: String = String()
+    var _relay: String = String()
+    var _capacity: ClusterCapacity? = nil
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _id = source._id
+      _address = source._address
+      _labels = source._labels
+      _status = source._status
+      _lastSeen = source._lastSeen
+      _conflict = source._conflict
+      _reason = source._reason
+      _gossipAddress = source._gossipAddress
+      _scheduling = source._scheduling
+      _publicAddresses = source._publicAddresses
+      _localAddresses = source._localAddresses
+      _apiPort = source._apiPort
+      _connection = source._connection
+      _relay = source._relay
+      _capacity = source._capacity
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._id) }()
+        case 2: try { try decoder.decodeSingularStringField(value: &_storage._address) }()
+        case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._labels) }()
+        case 100: try { try decoder.decodeSingularStringField(value: &_storage._status) }()
+        case 101: try { try decoder.decodeSingularMessageField(value: &_storage._lastSeen) }()
+        case 102: try { try decoder.decodeSingularStringField(value: &_storage._conflict) }()
+        case 103: try { try decoder.decodeSingularStringField(value: &_storage._reason) }()
+        case 104: try { try decoder.decodeSingularStringField(value: &_storage._gossipAddress) }()
+        case 105: try { try decoder.decodeSingularStringField(value: &_storage._scheduling) }()
+        case 106: try { try decoder.decodeRepeatedStringField(value: &_storage._publicAddresses) }()
+        case 107: try { try decoder.decodeRepeatedStringField(value: &_storage._localAddresses) }()
+        case 108: try { try decoder.decodeSingularUInt32Field(value: &_storage._apiPort) }()
+        case 109: try { try decoder.decodeSingularStringField(value: &_storage._connection) }()
+        case 110: try { try decoder.decodeSingularStringField(value: &_storage._relay) }()
+        case 111: try { try decoder.decodeSingularMessageField(value: &_storage._capacity) }()
+        default: break
+        }
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._id.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._id, fieldNumber: 1)
+      }
+      if !_storage._address.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._address, fieldNumber: 2)
+      }
+      if !_storage._labels.isEmpty {
+        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._labels, fieldNumber: 3)
+      }
+      if !_storage._status.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._status, fieldNumber: 100)
+      }
+      try { if let v = _storage._lastSeen {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+      } }()
+      if !_storage._conflict.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._conflict, fieldNumber: 102)
+      }
+      if !_storage._reason.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._reason, fieldNumber: 103)
+      }
+      if !_storage._gossipAddress.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._gossipAddress, fieldNumber: 104)
+      }
+      if !_storage._scheduling.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._scheduling, fieldNumber: 105)
+      }
+      if !_storage._publicAddresses.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._publicAddresses, fieldNumber: 106)
+      }
+      if !_storage._localAddresses.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._localAddresses, fieldNumber: 107)
+      }
+      if _storage._apiPort != 0 {
+        try visitor.visitSingularUInt32Field(value: _storage._apiPort, fieldNumber: 108)
+      }
+      if !_storage._connection.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._connection, fieldNumber: 109)
+      }
+      if !_storage._relay.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._relay, fieldNumber: 110)
+      }
+      try { if let v = _storage._capacity {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 111)
+      } }()
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterNode, rhs: ClusterNode) -> Bool {
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._id != rhs_storage._id {return false}
+        if _storage._address != rhs_storage._address {return false}
+        if _storage._labels != rhs_storage._labels {return false}
+        if _storage._status != rhs_storage._status {return false}
+        if _storage._lastSeen != rhs_storage._lastSeen {return false}
+        if _storage._conflict != rhs_storage._conflict {return false}
+        if _storage._reason != rhs_storage._reason {return false}
+        if _storage._gossipAddress != rhs_storage._gossipAddress {return false}
+        if _storage._scheduling != rhs_storage._scheduling {return false}
+        if _storage._publicAddresses != rhs_storage._publicAddresses {return false}
+        if _storage._localAddresses != rhs_storage._localAddresses {return false}
+        if _storage._apiPort != rhs_storage._apiPort {return false}
+        if _storage._connection != rhs_storage._connection {return false}
+        if _storage._relay != rhs_storage._relay {return false}
+        if _storage._capacity != rhs_storage._capacity {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ClusterCapacity: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Capacity"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}platform\0\u{3}cpu_millis\0\u{1}memory\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -955,90 +1207,66 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
-      case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
-      case 100: try { try decoder.decodeSingularStringField(value: &self.status) }()
-      case 101: try { try decoder.decodeSingularMessageField(value: &self._lastSeen) }()
-      case 102: try { try decoder.decodeSingularStringField(value: &self.conflict) }()
-      case 103: try { try decoder.decodeSingularStringField(value: &self.reason) }()
-      case 104: try { try decoder.decodeSingularStringField(value: &self.gossipAddress) }()
-      case 105: try { try decoder.decodeSingularStringField(value: &self.scheduling) }()
-      case 106: try { try decoder.decodeRepeatedStringField(value: &self.publicAddresses) }()
-      case 107: try { try decoder.decodeRepeatedStringField(value: &self.localAddresses) }()
-      case 108: try { try decoder.decodeSingularUInt32Field(value: &self.apiPort) }()
-      case 109: try { try decoder.decodeSingularStringField(value: &self.connection) }()
-      case 110: try { try decoder.decodeSingularStringField(value: &self.relay) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.platform) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.cpuMillis) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.memory) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    if !self.platform.isEmpty {
+      try visitor.visitSingularStringField(value: self.platform, fieldNumber: 1)
     }
-    if !self.address.isEmpty {
-      try visitor.visitSingularStringField(value: self.address, fieldNumber: 2)
+    if self.cpuMillis != 0 {
+      try visitor.visitSingularUInt64Field(value: self.cpuMillis, fieldNumber: 2)
     }
-    if !self.labels.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 3)
-    }
-    if !self.status.isEmpty {
-      try visitor.visitSingularStringField(value: self.status, fieldNumber: 100)
-    }
-    try { if let v = self._lastSeen {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
-    } }()
-    if !self.conflict.isEmpty {
-      try visitor.visitSingularStringField(value: self.conflict, fieldNumber: 102)
-    }
-    if !self.reason.isEmpty {
-      try visitor.visitSingularStringField(value: self.reason, fieldNumber: 103)
-    }
-    if !self.gossipAddress.isEmpty {
-      try visitor.visitSingularStringField(value: self.gossipAddress, fieldNumber: 104)
-    }
-    if !self.scheduling.isEmpty {
-      try visitor.visitSingularStringField(value: self.scheduling, fieldNumber: 105)
-    }
-    if !self.publicAddresses.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.publicAddresses, fieldNumber: 106)
-    }
-    if !self.localAddresses.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.localAddresses, fieldNumber: 107)
-    }
-    if self.apiPort != 0 {
-      try visitor.visitSingularUInt32Field(value: self.apiPort, fieldNumber: 108)
-    }
-    if !self.connection.isEmpty {
-      try visitor.visitSingularStringField(value: self.connection, fieldNumber: 109)
-    }
-    if !self.relay.isEmpty {
-      try visitor.visitSingularStringField(value: self.relay, fieldNumber: 110)
+    if self.memory != 0 {
+      try visitor.visitSingularUInt64Field(value: self.memory, fieldNumber: 3)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: ClusterNode, rhs: ClusterNode) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.address != rhs.address {return false}
-    if lhs.labels != rhs.labels {return false}
-    if lhs.status != rhs.status {return false}
-    if lhs._lastSeen != rhs._lastSeen {return false}
-    if lhs.conflict != rhs.conflict {return false}
+  public static func ==(lhs: ClusterCapacity, rhs: ClusterCapacity) -> Bool {
+    if lhs.platform != rhs.platform {return false}
+    if lhs.cpuMillis != rhs.cpuMillis {return false}
+    if lhs.memory != rhs.memory {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ClusterMissingNode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".MissingNode"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}reason\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.reason) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.reason.isEmpty {
+      try visitor.visitSingularStringField(value: self.reason, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ClusterMissingNode, rhs: ClusterMissingNode) -> Bool {
+    if lhs.name != rhs.name {return false}
     if lhs.reason != rhs.reason {return false}
-    if lhs.gossipAddress != rhs.gossipAddress {return false}
-    if lhs.scheduling != rhs.scheduling {return false}
-    if lhs.publicAddresses != rhs.publicAddresses {return false}
-    if lhs.localAddresses != rhs.localAddresses {return false}
-    if lhs.apiPort != rhs.apiPort {return false}
-    if lhs.connection != rhs.connection {return false}
-    if lhs.relay != rhs.relay {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1745,81 +1973,41 @@ nonisolated extension ClusterNodeStatus: SwiftProtobuf.Message, SwiftProtobuf._M
   public static let protoMessageName: String = _protobuf_package + ".NodeStatus"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}store\0\u{1}behind\0")
 
-  fileprivate class _StorageClass {
-    var _node: ClusterNode? = nil
-    var _store: ClusterStoreStatus? = nil
-    var _behind: [ClusterStoreLag] = []
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _node = source._node
-      _store = source._store
-      _behind = source._behind
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._node) }()
-        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._store) }()
-        case 3: try { try decoder.decodeRepeatedMessageField(value: &_storage._behind) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._node) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._store) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.behind) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      try { if let v = _storage._node {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-      } }()
-      try { if let v = _storage._store {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-      } }()
-      if !_storage._behind.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._behind, fieldNumber: 3)
-      }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._node {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    try { if let v = self._store {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if !self.behind.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.behind, fieldNumber: 3)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ClusterNodeStatus, rhs: ClusterNodeStatus) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._node != rhs_storage._node {return false}
-        if _storage._store != rhs_storage._store {return false}
-        if _storage._behind != rhs_storage._behind {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs._node != rhs._node {return false}
+    if lhs._store != rhs._store {return false}
+    if lhs.behind != rhs.behind {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -371,8 +371,8 @@ public nonisolated struct ImagesListResponse: Sendable {
   /// Sorted by name and digest. For Delete and Prune, the images that were deleted, or would be in a dry run.
   public var images: [ImagesImage] = []
 
-  /// The nodes that did not respond, with the reason.
-  public var missing: [ClusterNode] = []
+  /// The nodes that did not respond.
+  public var missing: [ClusterMissingNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 

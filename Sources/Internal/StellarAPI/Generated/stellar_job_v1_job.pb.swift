@@ -45,6 +45,9 @@ public nonisolated struct JobsListResponse: Sendable {
   /// Sorted by app and service. If the caller's login is limited to some apps, only their jobs are listed.
   public var jobs: [JobsJob] = []
 
+  /// The nodes of the listed jobs that are unreachable, so that their latest runs may be missing.
+  public var missing: [ClusterMissingNode] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -200,8 +203,8 @@ public nonisolated struct JobsLogsResponse: Sendable {
   /// returned, without timestamps.
   public var records: [ReplicaLogRecord] = []
 
-  /// Why some of the output is missing; otherwise empty.
-  public var warning: String = String()
+  /// The run's node, if some of the output is missing.
+  public var missing: [ClusterMissingNode] = []
 
   /// The run and its state. Set only in the last response.
   public var run: JobsRun {
@@ -256,7 +259,7 @@ nonisolated extension JobsListRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension JobsListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}jobs\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}jobs\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -265,6 +268,7 @@ nonisolated extension JobsListResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.jobs) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -274,11 +278,15 @@ nonisolated extension JobsListResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.jobs.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.jobs, fieldNumber: 1)
     }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: JobsListResponse, rhs: JobsListResponse) -> Bool {
     if lhs.jobs != rhs.jobs {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -509,7 +517,7 @@ nonisolated extension JobsLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}warning\0\u{1}run\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}missing\0\u{1}run\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -518,7 +526,7 @@ nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.warning) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._run) }()
       default: break
       }
@@ -533,8 +541,8 @@ nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.records.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
     }
-    if !self.warning.isEmpty {
-      try visitor.visitSingularStringField(value: self.warning, fieldNumber: 2)
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
     }
     try { if let v = self._run {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
@@ -544,7 +552,7 @@ nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
 
   public static func ==(lhs: JobsLogsResponse, rhs: JobsLogsResponse) -> Bool {
     if lhs.records != rhs.records {return false}
-    if lhs.warning != rhs.warning {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs._run != rhs._run {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

@@ -119,7 +119,7 @@ public nonisolated struct MonitorHistoryResponse: Sendable {
   public var step: UInt32 = 0
 
   /// The nodes whose data is not included.
-  public var missing: [String] = []
+  public var missing: [ClusterMissingNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -415,7 +415,7 @@ nonisolated extension MonitorHistoryResponse: SwiftProtobuf.Message, SwiftProtob
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.points) }()
       case 2: try { try decoder.decodeSingularUInt32Field(value: &self.step) }()
-      case 3: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -429,7 +429,7 @@ nonisolated extension MonitorHistoryResponse: SwiftProtobuf.Message, SwiftProtob
       try visitor.visitSingularUInt32Field(value: self.step, fieldNumber: 2)
     }
     if !self.missing.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.missing, fieldNumber: 3)
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 3)
     }
     try unknownFields.traverse(visitor: &visitor)
   }

@@ -48,8 +48,8 @@ public nonisolated struct ReplicaUsageResponse: Sendable {
 
   public var replicas: [ReplicaUsage] = []
 
-  /// The nodes that did not respond, each with the reason.
-  public var missing: [String] = []
+  /// The nodes that did not respond, and may run a selected replica.
+  public var missing: [ClusterMissingNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -92,9 +92,21 @@ public nonisolated struct ReplicaUsage: Sendable {
   /// The number of restarts on this node.
   public var restarts: UInt32 = 0
 
+  /// The time of the measurement on the node's wall clock.
+  public var measuredAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_measuredAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_measuredAt = newValue}
+  }
+  /// Returns true if `measuredAt` has been explicitly set.
+  public var hasMeasuredAt: Bool {self._measuredAt != nil}
+  /// Clears the value of `measuredAt`. Subsequent reads from it will return its default value.
+  public mutating func clearMeasuredAt() {self._measuredAt = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _measuredAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 public nonisolated struct ReplicaLogsRequest: Sendable {
@@ -161,8 +173,8 @@ public nonisolated struct ReplicaLogsResponse: Sendable {
   /// Marks the end of the past records; the following ones are live.
   public var live: Bool = false
 
-  /// Why some output is missing, such as an unreachable node.
-  public var warning: String = String()
+  /// The nodes whose output is missing, in whole or in part.
+  public var missing: [ClusterMissingNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -582,7 +594,7 @@ nonisolated extension ReplicaUsageResponse: SwiftProtobuf.Message, SwiftProtobuf
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.replicas) }()
-      case 2: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -593,7 +605,7 @@ nonisolated extension ReplicaUsageResponse: SwiftProtobuf.Message, SwiftProtobuf
       try visitor.visitRepeatedMessageField(value: self.replicas, fieldNumber: 1)
     }
     if !self.missing.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.missing, fieldNumber: 2)
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -608,7 +620,7 @@ nonisolated extension ReplicaUsageResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension ReplicaUsage: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Usage"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{1}cpu\0\u{1}memory\0\u{3}memory_limit\0\u{1}processes\0\u{1}received\0\u{1}sent\0\u{1}restarts\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{1}cpu\0\u{1}memory\0\u{3}memory_limit\0\u{1}processes\0\u{1}received\0\u{1}sent\0\u{1}restarts\0\u{3}measured_at\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -626,12 +638,17 @@ nonisolated extension ReplicaUsage: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 8: try { try decoder.decodeSingularUInt64Field(value: &self.received) }()
       case 9: try { try decoder.decodeSingularUInt64Field(value: &self.sent) }()
       case 10: try { try decoder.decodeSingularUInt32Field(value: &self.restarts) }()
+      case 11: try { try decoder.decodeSingularMessageField(value: &self._measuredAt) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.replica.isEmpty {
       try visitor.visitSingularStringField(value: self.replica, fieldNumber: 1)
     }
@@ -662,6 +679,9 @@ nonisolated extension ReplicaUsage: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if self.restarts != 0 {
       try visitor.visitSingularUInt32Field(value: self.restarts, fieldNumber: 10)
     }
+    try { if let v = self._measuredAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 11)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -676,6 +696,7 @@ nonisolated extension ReplicaUsage: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if lhs.received != rhs.received {return false}
     if lhs.sent != rhs.sent {return false}
     if lhs.restarts != rhs.restarts {return false}
+    if lhs._measuredAt != rhs._measuredAt {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -742,7 +763,7 @@ nonisolated extension ReplicaLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}live\0\u{1}warning\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}live\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -752,7 +773,7 @@ nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf.
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.live) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.warning) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -765,8 +786,8 @@ nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf.
     if self.live != false {
       try visitor.visitSingularBoolField(value: self.live, fieldNumber: 2)
     }
-    if !self.warning.isEmpty {
-      try visitor.visitSingularStringField(value: self.warning, fieldNumber: 3)
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 3)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -774,7 +795,7 @@ nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf.
   public static func ==(lhs: ReplicaLogsResponse, rhs: ReplicaLogsResponse) -> Bool {
     if lhs.records != rhs.records {return false}
     if lhs.live != rhs.live {return false}
-    if lhs.warning != rhs.warning {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -148,8 +148,9 @@ public nonisolated struct VolumeListResponse: Sendable {
   /// Empty if the request sets `trash`.
   public var volumes: [VolumeVolume] = []
 
-  /// The nodes that could not measure their volumes, each with the reason.
-  public var missing: [String] = []
+  /// The nodes of the listed data that are unreachable, so that their entries may be outdated, or that could not
+  /// measure it.
+  public var missing: [ClusterMissingNode] = []
 
   /// For each listed volume that has no usable primary: why, and what an operator can do.
   public var problems: [String] = []
@@ -1087,7 +1088,7 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.volumes) }()
-      case 2: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 5: try { try decoder.decodeRepeatedMessageField(value: &self.trash) }()
@@ -1101,7 +1102,7 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       try visitor.visitRepeatedMessageField(value: self.volumes, fieldNumber: 1)
     }
     if !self.missing.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.missing, fieldNumber: 2)
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
     }
     if !self.problems.isEmpty {
       try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 3)

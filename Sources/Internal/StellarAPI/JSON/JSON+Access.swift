@@ -4,6 +4,7 @@ extension AccessStatusResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "cluster": cluster, "window_end": hasWindowEnd ? windowEnd : nil, "waiting": waiting, "tokens": tokens,
+            "missing_nodes": missing,
         ]
     }
 }

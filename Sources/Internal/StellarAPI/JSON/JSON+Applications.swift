@@ -1,12 +1,16 @@
 package import StellarCore
+import SwiftProtobuf
 
 // The JSON output for apps and their replicas.
 
 extension ApplicationApp: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        [
+        let serving = servingReplicas
+        return [
             "name": name, "state": state.rawValue, "status": statusSummary, "version": version.unlessZero,
-            "services": services,
+            "services": serviceNames, "ready_replicas": Int64(serving.count(where: \.isReady)),
+            "desired_replicas": Int64(serving.count), "urls": urls(at: nil), "last_seen": lastSeen,
+            "replicas": services,
             "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "waiting_for_node": waitingForNode ? true : nil,
             "failure": hasFailure ? failure : nil, "image_updates": imageUpdates,
@@ -14,7 +18,7 @@ extension ApplicationApp: JSONMessage {
         ]
     }
 
-    /// The app's spec as an app file. In contrast, `services` lists the replicas that were created from it.
+    /// The app's spec as an app file.
     package var definitionInFileForm: JSONNode? {
         definition.decodedSpec.map(AppFile.node(of:))
     }
@@ -97,7 +101,7 @@ extension ApplicationDeployFailure: JSONMessage {
 extension ApplicationVersion: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "number": number, "created_at": createdAt, "node": node, "command": command,
+            "id": id, "version": number, "created_at": createdAt, "node": node, "command": command,
             "changes": changes, "current": current, "failure": failure, "diff": diff.isEmpty ? nil : diff,
             "image_missing": imageMissing ? imageMissing : nil,
             "lost": lost ? lost : nil, "commit": commit.isEmpty ? nil : commit,
@@ -115,9 +119,11 @@ extension ApplicationFieldChange: JSONMessage {
 /// A replica. The rest of its service's settings are in the app's `definition`.
 extension RuntimeService: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        [
-            "name": name, "image": image, "image_digest": imageDigest, "runtime": runtime, "snapshotter": snapshotter,
-            "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": decodedSpec?.ports ?? [],
+        let spec = decodedSpec
+        return [
+            "name": name, "kind": spec?.job == nil ? "replica" : "job", "image": image, "image_digest": imageDigest,
+            "runtime": runtime, "snapshotter": snapshotter,
+            "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": spec?.ports ?? [],
             "status": hasStatus ? status : nil,
         ]
     }
@@ -148,11 +154,13 @@ extension RuntimeProtocol {
 extension RuntimeReplicaStatus: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "state": state, "address": address, "pid": pid.unlessZero, "started_at": hasStartedAt ? startedAt : nil,
+            "state": displayState, "address": address, "pid": pid.unlessZero,
+            "started_at": hasStartedAt ? startedAt : nil,
             "restarts": restarts, "reason": reason, "health": health, "health_reason": healthReason,
             "node_status": nodeStatus,
             "node_last_seen": hasNodeLastSeen ? nodeLastSeen : nil, "former": former,
             "moved_from": movedFrom, "moved_because": movedBecause, "moved_at": hasMovedAt ? movedAt : nil,
+            "volume_problems": volumeProblems.nonEmpty,
         ]
     }
 }

@@ -3,10 +3,27 @@
 extension BackupInfo: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "time": time, "complete": complete, "abandoned": abandoned, "other_machine": otherMachine,
+            "id": id, "time": time, "status": status, "complete": complete, "abandoned": abandoned,
+            "other_machine": otherMachine,
             "apps": apps, "size": size,
             "parts": parts,
             "missing": missing, "omitted": omitted, "scope": scope, "before_restore": beforeRestore,
+        ]
+    }
+
+    package var status: String {
+        if abandoned { return otherMachine ? "other machine" : "abandoned" }
+        if !beforeRestore.isEmpty { return "before restore" }
+        if complete { return "complete" }
+        return !scope.isEmpty && missing.isEmpty ? "one app" : "partial"
+    }
+}
+
+extension BackupListResponse: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "items": backups, "state": state, "last_success": hasLastSuccess ? lastSuccess : nil, "location": url,
+            "schedule": options.schedule, "warnings": warnings,
         ]
     }
 }

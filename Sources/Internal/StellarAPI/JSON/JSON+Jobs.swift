@@ -12,7 +12,7 @@ extension JobsJob: JSONMessage {
 extension JobsRun: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "job": job, "number": number, "node": node, "trigger": trigger, "state": state, "attempts": attempts,
+            "job": job, "run": number, "node": node, "trigger": trigger, "state": state, "attempts": attempts,
             "started_at": startedAt, "finished_at": hasFinishedAt ? finishedAt : nil, "reason": reason,
         ]
     }

@@ -1,4 +1,5 @@
 package import StellarCore
+import SwiftProtobuf
 
 // The JSON output for node health, DNS records and the proxy.
 
@@ -17,7 +18,9 @@ extension HealthNodeHealth: JSONMessage {
 }
 
 extension HealthDiskUsage: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["kind": kind, "size": size] }
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["kind": kind, "size": size, "inodes": hasInodes ? inodes : nil]
+    }
 }
 
 extension HealthWaitingHost: JSONMessage {
@@ -57,7 +60,10 @@ extension ProxyBackend: JSONMessage {
 
 extension ProxyUpstream: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["address": address, "latency": hasLatency ? latency : nil, "status": status, "requests": requests]
+        [
+            "address": address, "latency_seconds": hasLatency ? latency.inSeconds : nil, "status": status,
+            "requests": requests,
+        ]
     }
 }
 
@@ -74,7 +80,7 @@ extension ProxyLogEntry: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "time": time, "client": client, "method": method, "host": host, "path": path, "status": status,
-            "bytes": bytes, "duration": duration, "error": error,
+            "bytes": bytes, "duration_seconds": duration.inSeconds, "error": error,
         ]
     }
 }

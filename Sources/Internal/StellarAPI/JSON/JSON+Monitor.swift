@@ -23,7 +23,9 @@ extension MonitorRisk: JSONMessage {
 }
 
 extension MonitorHistoryResponse: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["step": step, "points": points, "missing": missing] }
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["step": step, "points": points, "missing_nodes": missing]
+    }
 }
 
 extension MonitorPoint: JSONMessage {

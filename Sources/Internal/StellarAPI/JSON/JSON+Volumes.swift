@@ -1,7 +1,7 @@
 extension VolumeVolume: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "volume": id, "node": node, "role": role.word, "use": use.word,
+            "name": id, "node": node, "role": role.word, "use": use.word,
             "created_at": hasCreatedAt ? createdAt : nil, "updated_at": hasUpdatedAt ? updatedAt : nil,
             "size": hasSize ? size : nil, "last_freeze_ms": hasLastFreezeMs ? lastFreezeMs : nil,
             "last_backup": hasLastBackup ? lastBackup : nil,
@@ -16,7 +16,7 @@ extension VolumeLastBackup: JSONMessage {
 extension VolumeTrashItem: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "volume": volume, "node": node, "item": id, "was_primary": wasPrimary, "reason": reason,
+            "name": volume, "node": node, "item": id, "was_primary": wasPrimary, "reason": reason,
             "trashed_at": trashedAt, "updated_at": updatedAt, "size": hasSize ? size : nil,
         ]
     }

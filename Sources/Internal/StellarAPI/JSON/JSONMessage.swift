@@ -29,6 +29,11 @@ extension JSONMessage {
 
     package var isAbsent: Bool { false }
 
+    /// The object with more members at its end.
+    package func adding(_ others: KeyValuePairs<String, any JSONValue>) -> JSONNode {
+        JSONNode(.object([members, others].flatMap { JSONNode(object: $0).objectMembers ?? [] }))
+    }
+
     /// Serializes the object as JSON, with one member per line.
     ///
     /// - Parameter indent: The number of spaces per level. The original Stellar's `inspect` uses one.
@@ -99,10 +104,9 @@ extension Google_Protobuf_Timestamp: JSONValue {
     package var isAbsent: Bool { false }
 }
 
-/// Printed in Go's syntax, as in app files: `1.5s`.
-extension Google_Protobuf_Duration: JSONValue {
-    package var json: JSONNode.Value { .string(GoDuration.format(duration)) }
-    package var isAbsent: Bool { false }
+extension Google_Protobuf_Duration {
+    /// The value of a member whose name ends in `_seconds`.
+    var inSeconds: Double { duration / .seconds(1) }
 }
 
 extension JSONNode: JSONValue {

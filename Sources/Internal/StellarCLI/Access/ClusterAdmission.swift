@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
@@ -59,6 +60,7 @@ struct ClusterAdmission: Verb {
             return try await client.access.status()
         }
         render(status) { Self.text(status, now: Int64(time(nil))) }
+        if length == nil { try status.missing.requireNone() }
     }
 
     static func text(_ status: AccessStatusResponse, now: Int64) -> String {

@@ -91,7 +91,7 @@ extension ComposeProject.Options {
             } catch {
                 for warning in warnings + document.requirements { console.note("warning: \(warning)".singleLine) }
                 let advice = document.overrideAdvice(for: error.diagnostics + document.requirements)
-                throw Failure(error.diagnostics.map(\.description), status: .badAppFile, notes: advice)
+                throw Failure(error.diagnostics, notes: advice)
             }
         }
     }

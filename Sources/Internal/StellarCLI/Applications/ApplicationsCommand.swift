@@ -79,7 +79,7 @@ extension Verb {
         guard let app else { return failure }
         let isMissing = try? await withCluster { try await $0.existingApp(app) == nil }
         guard isMissing == true else { return failure }
-        let hasVolumes = try? await withCluster { try await !$0.volumes(of: app).isEmpty }
+        let hasVolumes = try? await withCluster { try await !$0.volumeIDs(of: app).isEmpty }
         let kept = hasVolumes == false ? "" : " Its volumes are kept: \(Remedy("volumes", "list", app))"
         failure.notes.append("The app was not created.\(kept)")
         failure.status = SctlExit(error.code)
@@ -90,7 +90,7 @@ extension Verb {
         for warning in plan.questions.flatMap(\.details) { console.warn(warning) }
         for line in plan.questions.advice { console.note(line) }
         for warning in plan.warnings { console.warn(warning) }
-        render(plan) { PlanTable.text(plan) }
+        render(plan.document) { PlanTable.text(plan) }
     }
 }
 

@@ -45,8 +45,8 @@ struct ApplicationsDelete: AppVerb {
         var secrets: [String]
 
         init(of app: String, with client: ClusterClient) async throws {
-            volumes = Set(try await client.volumes(of: app).map { "\($0.id)" }).sorted()
-            secrets = try await client.secrets(of: app).map(\.name)
+            volumes = Set(try await client.volumeIDs(of: app).map { "\($0)" }).sorted()
+            secrets = try await client.query { try await $0.secrets.list(.with { $0.name = app }) }.secrets.map(\.name)
         }
 
         var description: String {

@@ -37,7 +37,9 @@ extension Verb {
     ///
     /// - Throws: `Failure` if `name` is a service or a replica that the app does not have.
     func app(selectedBy name: String) async throws -> ApplicationApp {
-        var app = try await withCluster { try await $0.status(of: ApplicationName.app(of: name)) }.source.message
+        var app = try await withCluster { client in
+            try await client.query { try await $0.application.get(ApplicationName.app(of: name)) }
+        }
         guard let selection = Selection(name), selection.service != nil else { return app }
         app.services.removeAll { ContainerID($0.name).map(selection.contains) != true }
         if app.services.isEmpty { throw Failure("\(name) not found, or it has 0 replicas", status: .notFound) }

@@ -37,7 +37,7 @@ struct ApplicationsHistory: AppVerb {
 
     func run(with client: ClusterClient) async throws {
         let name = ApplicationName.app(of: try await resolver(project).target(name, for: .app))
-        let versions = try await client.history(of: name).map(\.source.message)
+        let versions = try await client.query { try await $0.application.history(name) }
         render(versions) { Self.table(versions, now: Int64(time(nil))) }
     }
 

@@ -22,7 +22,7 @@ struct ApplicationsList: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run(with client: ClusterClient) async throws {
-        let apps = try await client.apps().map(\.source.message)
+        let apps = try await client.query { try await $0.application.list() }
         let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
         let proxy = needsPorts ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
         render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
@@ -46,11 +46,9 @@ struct ApplicationsList: AppVerb {
             minimumWidth: 0
         )
         for app in apps.sorted(by: { $0.name < $1.name }) {
-            // The API has one entry for each replica.
-            let services = Set(app.services.map { ContainerID($0.name)?.service ?? $0.name })
             table.add(
                 app.name,
-                "\(services.count)",
+                "\(app.serviceNames.count)",
                 app.statusSummary,
                 lastSeen(app, now: now),
                 ready(app),
@@ -61,29 +59,22 @@ struct ApplicationsList: AppVerb {
     }
 
     private static func ready(_ app: ApplicationApp) -> String {
-        let jobs = app.jobReplicas
-        let replicas = app.services.filter {
-            $0.hasStatus && $0.status.replicaState != .stopped && !jobs.contains($0.name)
-        }.map(\.status)
+        let replicas = app.servingReplicas
         let ready = replicas.allSatisfy(\.isUnknown) ? "?" : "\(replicas.count(where: \.isReady))"
         return replicas.isEmpty ? "-" : "\(ready)/\(replicas.count)"
     }
 
     /// The app's first URL, and the number of others.
     private static func url(of app: ApplicationApp, proxy: ProxyStatusResponse?) -> String {
-        let urls = app.services.flatMap(\.endpoints).compactMap { $0.url(at: proxy) }
-        let others = Set(urls).count - 1
+        let urls = app.urls(at: proxy)
+        let others = urls.count - 1
         return (urls.first ?? "") + (others > 0 ? " (+\(others))" : "")
     }
 
     private static func lastSeen(_ app: ApplicationApp, now: Int64) -> String {
         let known = app.services.filter(\.hasStatus)
         guard known.contains(where: { !$0.status.nodeStatus.isEmpty }) else { return "" }
-        let unavailable = known.filter(\.status.isNodeUnavailable)
-        guard !unavailable.isEmpty else { return "now" }
-        guard let oldest = unavailable.filter(\.status.hasNodeLastSeen).map(\.status.nodeLastSeen.seconds).min() else {
-            return "unknown"
-        }
-        return Google_Protobuf_Timestamp.with { $0.seconds = oldest }.lastSeen(now: now)
+        guard known.contains(where: \.status.isNodeUnavailable) else { return "now" }
+        return app.lastSeen?.lastSeen(now: now) ?? "unknown"
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
@@ -20,25 +21,38 @@ struct BackupsList: Verb {
             """
     )
 
-    @Argument(help: "An app, a volume, a host path or a backup's ID.") var name: String?
+    @Argument(help: "An app, a volume, a host path or a backup's ID. (default: this directory's project, or all)")
+    var name: String?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
-    mutating func run() async throws {
-        let resolver = try resolver(project)
-        if let typed = name {
-            name = try await resolver.backupEntry(typed, for: .app)
-        } else if resolver.isNamed {
-            name = try resolver.app()
+    func run() async throws {
+        var response = BackupListResponse()
+        var filter = self
+        try await withOneConnection { client in
+            try await list(name.map { [$0] } ?? [], in: scope, resolve: { try await $0.backupEntry($1, for: .app) }) {
+                filter.name = $0.first
+                response = try await withClient(limit: nil) { try await $0.backups.list() }
+                response.backups = response.backups.compactMap(filter.selection)
+                guard let name = filter.name, response.backups.isEmpty else { return }
+                guard !name.contains(":") else {
+                    throw Failure(
+                        "no backup lists \(name.singleLine) (see: \(Remedy("backups", "list")))",
+                        status: .notFound
+                    )
+                }
+                // An app or a volume may exist without a backup.
+                _ = try await client.listVolumes([name], VolumeListRequest())
+            }
         }
-        let response = try await withClient(limit: nil) { try await $0.backups.list() }
-        let backups = response.backups.compactMap(selection)
-        if let name, backups.isEmpty {
-            throw Failure("no backup lists \(name.singleLine) (see: \(Remedy("backups", "list")))", status: .notFound)
-        }
+        filter.show(response)
+    }
+
+    private func show(_ response: BackupListResponse) {
+        let backups = response.backups
         console.note("Location: \(response.url)".singleLine)
         if name == nil { console.note(response.options.summary) }
-        render(backups) {
+        render(response) {
             guard !backups.isEmpty else { return "No backups yet. Make one with: \(Remedy("backups", "run"))\n" }
             return [overview(of: backups), contents(of: backups), gaps(in: backups)].filter { !$0.isEmpty }.joined(
                 separator: "\n"
@@ -72,19 +86,12 @@ struct BackupsList: Verb {
                 backup.id,
                 backup.time.text,
                 backup.time.age(now: Int64(time(nil))),
-                status(of: backup),
+                backup.status,
                 HumanSize.format(backup.size),
                 backup.apps.joined(separator: ", ")
             )
         }
         return table.text
-    }
-
-    private func status(of backup: BackupInfo) -> String {
-        if backup.abandoned { return backup.otherMachine ? "other machine" : "abandoned" }
-        if !backup.beforeRestore.isEmpty { return "before restore" }
-        if backup.complete { return "complete" }
-        return !backup.scope.isEmpty && backup.missing.isEmpty ? "one app" : "partial"
     }
 
     private func contents(of backups: [BackupInfo]) -> String {

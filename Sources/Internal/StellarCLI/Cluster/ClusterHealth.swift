@@ -10,7 +10,7 @@ struct ClusterHealth: Verb {
         abstract: "Check all nodes and volumes for problems.",
         usage: "sctl [global options] cluster health [--verbose] [--disk]",
         discussion: """
-            Exits with 5 if there is a problem. A node that is down is a problem until you remove it, but a node that \
+            Exits with 9 if there is a problem, and with 5 if no node can be reached. A node that is down is a problem until you remove it, but a node that \
             has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
             So are failed, overdue and damaged backups. \
             Diverged data and overdue standby copies are only warnings.
@@ -39,17 +39,15 @@ struct ClusterHealth: Verb {
         }
         let nodes = health.nodes.byID
         if verbose {
-            try await renderDetails(of: nodes)
+            try await renderDetails(of: health)
         } else {
-            render(nodes) { Self.table(nodes, now: Int64(time(nil))) }
-        }
-        for node in nodes {
-            for warning in node.health.warnings { console.note("\(node.node.id): \(warning.singleLine)") }
+            render(health) { Self.table(nodes, now: Int64(time(nil))) }
         }
         if !health.backups.isEmpty { console.note(health.backups.singleLine) }
-        for warning in health.warnings { console.note(warning.singleLine) }
-        let problems = Self.unwell(nodes) + health.problems.map(\.singleLine)
-        guard problems.isEmpty else { throw Failure(problems, status: .unavailable) }
+        for warning in health.allWarnings { console.note(warning.singleLine) }
+        guard health.allProblems.isEmpty else {
+            throw Failure(health.allProblems.map(\.singleLine), status: .notRunning)
+        }
     }
 
     private func renderDisks() async throws {
@@ -74,14 +72,10 @@ struct ClusterHealth: Verb {
             }
         }
         let text = table.text + "\n" + users.text
-        render(nodes) { text }
+        try render(gathered: Gathered(nodes, missing: health.missing)) { text }
     }
 
-    private struct Details: JSONMessage {
-        let members: KeyValuePairs<String, any JSONValue>
-    }
-
-    private func renderDetails(of nodes: [ClusterNodeHealth]) async throws {
+    private func renderDetails(of health: ClusterHealthResponse) async throws {
         var (stores, peers, rows) = try await withClient { client in
             async let stores: [ClusterNodeStatus] = client.cluster.status()
             async let rows: [ClusterRoundTripRow] = client.cluster.roundTrips()
@@ -92,9 +86,10 @@ struct ClusterHealth: Verb {
         peers.sort { $0.declared == $1.declared ? $0.address < $1.address : $0.declared }
         rows.sort { $0.node < $1.node }
         let now = Int64(time(nil))
-        render(Details(members: ["nodes": nodes, "stores": stores, "peers": peers, "round_trips": rows])) {
+        render(health.adding(["stores": stores, "peers": peers, "round_trips": rows])) {
             [
-                Self.table(nodes, now: now), ClusterStatus.table(stores, now: now), ClusterPeers.table(peers, now: now),
+                Self.table(health.nodes.byID, now: now), ClusterStatus.table(stores, now: now),
+                ClusterPeers.table(peers, now: now),
                 ClusterRTT.table(rows),
             ].joined(separator: "\n")
         }
@@ -115,23 +110,5 @@ struct ClusterHealth: Verb {
             )
         }
         return table.text
-    }
-
-    /// Returns a message for each problem of each node.
-    static func unwell(_ nodes: [ClusterNodeHealth]) -> [String] {
-        nodes.flatMap { node in
-            var problems: [String] = []
-            if node.node.nodeStatus != .alive, node.node.nodeStatus != .left {
-                let reason = node.node.reason.isEmpty ? "" : ": \(node.node.reason)"
-                problems.append("\(node.node.id) is \(node.node.statusText)\(reason)")
-            }
-            if !node.node.conflict.isEmpty {
-                problems.append(
-                    "\(node.node.id): another live node has this name, at \(node.node.conflict); rename one of them "
-                        + "with --node-name"
-                )
-            }
-            return problems + node.health.problems.map { "\(node.node.id): \($0)" }
-        }
     }
 }

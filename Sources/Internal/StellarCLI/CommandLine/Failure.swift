@@ -1,6 +1,6 @@
-import StellarAPI
+package import StellarAPI
 import StellarClient
-import StellarCompose
+package import StellarCompose
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -14,6 +14,9 @@ struct Failure: Error, Equatable, JSONMessage {
     var notes: [String] = []
     /// The gRPC status code, or nil if it follows from ``status``.
     private(set) var code: RPCCode?
+    /// The errors of an invalid file, with their places.
+    private var diagnostics: [Diagnostic] = []
+    private var missingNodes: [MissingNode] = []
 
     init(_ message: String, status: SctlExit = .failure, notes: [String] = []) {
         self.init([message], status: status, notes: notes)
@@ -25,18 +28,29 @@ struct Failure: Error, Equatable, JSONMessage {
         self.notes = notes
     }
 
+    /// Reports the errors of an invalid file.
+    init(_ diagnostics: [Diagnostic], notes: [String] = []) {
+        self.init(diagnostics.map(\.description), status: .badAppFile, notes: notes)
+        self.diagnostics = diagnostics
+    }
+
     /// Wraps a daemon's error.
     init(_ error: RPCError, status: SctlExit? = nil) {
         let problems = error.message.isEmpty ? ["the request failed (\(error.code))"] : error.cause.problems
         self.init(problems.map(\.singleLine), status: status ?? SctlExit(error.code))
         code = error.code
+        diagnostics = error.fieldViolations.map { Diagnostic(.error, $0.field, at: nil, $0.description) }
     }
 
     /// Converts any error that a command threw.
     init(_ error: any Error, endpoint: StellarEndpoint?) {
         switch error {
         case let failure as Failure: self = failure
-        case let error as ComposeError: self.init(error.diagnostics.map(\.description), status: .badAppFile)
+        case let error as ComposeError: self.init(error.diagnostics)
+        case let error as PartialResultError:
+            self.init(error.missingNodes.map(\.description.singleLine), status: .partial)
+            code = .unavailable
+            missingNodes = error.missingNodes
         case let refusal as DeployRefusal:
             self.init(
                 refusal.questions.flatMap(\.details).map(\.singleLine),
@@ -89,7 +103,8 @@ struct Failure: Error, Equatable, JSONMessage {
         let message = messages.joined(separator: "\n")
         return [
             "error": message, "message": message, "code": Int64((code ?? status.code).rawValue), "notes": notes,
-            "exit_code": status.rawValue,
+            "exit_code": status.rawValue, "errors": diagnostics.nonEmpty,
+            "missing_nodes": missingNodes.map(\.document).nonEmpty,
         ]
     }
 
@@ -149,6 +164,15 @@ struct Failure: Error, Equatable, JSONMessage {
         return !isDefault || isNode
             ? "start the daemon with \"systemctl start stellar\" or \"stellar server\", or choose another node with --addr"
             : "set up a server or connect to one with \(Remedy("cluster", "init", "USER@HOST")), or log in with \(Remedy("login", "FILE"))"
+    }
+}
+
+extension Diagnostic: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "file": file, "line": line.map(Int64.init), "column": column.map(Int64.init), "path": path,
+            "message": message,
+        ]
     }
 }
 

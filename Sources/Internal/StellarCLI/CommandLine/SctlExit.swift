@@ -13,6 +13,7 @@ enum SctlExit: Int32, CaseIterable {
     case denied = 8
     case notRunning = 9
     case waitingForNode = 10
+    case partial = 11
     case commandNotRun = 125
     case programNotExecutable = 126
     case programNotFound = 127
@@ -54,8 +55,9 @@ enum SctlExit: Int32, CaseIterable {
         case .timedOut: "timed out"
         case .conflict: "conflict: the object already exists, or is in the wrong state"
         case .denied: "permission denied"
-        case .notRunning: "the app is not ready, the deploy was rolled back, or a job failed"
+        case .notRunning: "the app or the cluster is unhealthy, the deploy was rolled back, or a job failed"
         case .waitingForNode: "the change was accepted, but a node is unreachable or cannot serve it yet"
+        case .partial: "the result is partial: it lacks the part of at least one node"
         case .commandNotRun: "exec, run: any failure of sctl itself"
         case .programNotExecutable: "exec, run: the command cannot be executed"
         case .programNotFound: "exec, run: command not found"

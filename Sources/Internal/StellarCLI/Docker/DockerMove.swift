@@ -80,7 +80,7 @@ final class DockerMove {
                     ]
                 )
             }
-            return Set(try await client.volumes(of: app.name).map(\.id))
+            return Set(try await client.volumeIDs(of: app.name))
         }
         self.host = host
         hostNode = try host.node(among: await verb.withClient { try await $0.cluster.nodes() })
@@ -309,7 +309,7 @@ final class DockerMove {
             for item in data { try await call("commit", item.volume) }
             // The connected node learns of another node's new volumes through gossip.
             try await wait(for: "the new volumes") {
-                try await volumeIDs.isSubset(of: verb.withCluster { try await $0.volumes(of: app.name).map(\.id) })
+                try await volumeIDs.isSubset(of: verb.withCluster { try await $0.volumeIDs(of: app.name) })
             }
             try Interruption.check()
             mayBeDeployed = true
@@ -346,7 +346,7 @@ final class DockerMove {
                 if isDeployed {
                     try await client.application.delete(app.name) { _ in }
                 }
-                for volume in Set(try await client.volumeSummaries(of: app.name).map(\.id)).subtracting(existing) {
+                for volume in Set(try await client.volumeIDs(of: app.name)).subtracting(existing) {
                     _ = try await client.volumes.delete(.with { $0.name = "\(volume)" })
                 }
             }

@@ -23,6 +23,12 @@ extension Verb {
     /// Shorthand for ``GlobalOptions/render(_:text:)``.
     func render(_ value: some JSONValue, text: () -> String) { globals.render(value, text: text) }
 
+    /// Prints what is known of a list that the nodes contribute to, and then fails if a node is missing.
+    func render<Item>(gathered list: Gathered<Item>, text: () -> String) throws {
+        render(list, text: text)
+        try list.missing.requireNone()
+    }
+
     /// Prints the result of a command that changed one object.
     ///
     /// - Parameters:
@@ -39,7 +45,7 @@ extension Verb {
     func reportApp(_ name: String) async throws {
         guard globals.output == .json else { return }
         let app = try await withCluster { try await $0.status(of: String(name.prefix { $0 != "." })) }
-        console.print(app.source.message.jsonText(indent: 1))
+        console.print(JSONNode(app.document.json).text(indent: 1))
     }
 
     /// Like ``reportApp(_:)``, once for each app that the names belong to.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import SwiftProtobuf
 
@@ -36,7 +37,9 @@ struct ImagesDelete: Verb {
         let image = try ImageArgument.required(image)
         let name = app.flatMap { ImageReference(image)?.pushed(for: $0)?.description } ?? image
         let response = try await withClient(limit: nil) { try await $0.images.delete(.with { $0.name = name }) }
-        report(image, "deleted")
-        console.noteMissing(response.missing)
+        render(Outcome(name: image, action: "deleted").adding(["missing_nodes": response.missing])) {
+            "\(image) deleted\n"
+        }
+        try response.missing.requireNone()
     }
 }

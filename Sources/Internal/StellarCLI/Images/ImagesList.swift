@@ -26,8 +26,7 @@ struct ImagesList: Verb {
     func run() async throws {
         if logins { return try await listLogins() }
         let response = try await withClient { try await $0.images.list() }
-        render(response.images) { Self.table(response.images) }
-        console.noteMissing(response.missing)
+        try render(gathered: Gathered(response.images, missing: response.missing)) { Self.table(response.images) }
     }
 
     static func table(_ images: [ImagesImage]) -> String {
@@ -47,13 +46,4 @@ struct ImagesList: Verb {
     }
 
     private static func list(_ names: [String]) -> String { names.isEmpty ? "-" : names.joined(separator: ", ") }
-}
-
-extension Console {
-    /// Warns on stderr about each node whose results are missing.
-    func noteMissing(_ nodes: [ClusterNode]) {
-        for node in nodes.sorted(by: { $0.id < $1.id }) {
-            note("no results from \(node.id) (\(node.statusText)): \(node.reason)".singleLine)
-        }
-    }
 }

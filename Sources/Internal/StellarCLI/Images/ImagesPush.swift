@@ -50,7 +50,8 @@ struct ImagesPush: Verb {
             var status = stat()
             return stat(source + suffix, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         }
-        let archive = isArchive ? try await ImageArchive(path: source) : nil
+        let archive =
+            isArchive ? try await Interruption.cancelling { [source] in try await ImageArchive(path: source) } : nil
         guard let name = name ?? (isArchive ? archive?.name : source) else {
             throw Failure("\(source) does not name its image; add --name NAME:TAG")
         }
@@ -63,7 +64,7 @@ struct ImagesPush: Verb {
                 }
                 return try await client.push(localImage: source, as: name, for: app, progress: display.show(image:))
             }
-            render(result) { result.summary + "\n" }
+            render(result.document) { result.summary + "\n" }
         }
     }
 }

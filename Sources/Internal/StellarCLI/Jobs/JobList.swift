@@ -9,7 +9,7 @@ struct JobList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List jobs, or the recent runs of one job.",
-        usage: "sctl [global options] jobs list [<name>]",
+        usage: "sctl [global options] jobs list [<name> ...]",
         discussion: """
             Shows each job's schedule, next run and last result. Services with pre_start steps are listed too.
 
@@ -30,15 +30,15 @@ struct JobList: AppVerb {
         ),
         completion: NameCompletion.jobs
     )
-    var name: String?
+    var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let name = try await listed(name.map { [$0] } ?? [], in: scope).first ?? ""
-        let jobs = try await client.jobs(of: name).map(\.source.message)
+        let listing = try await list(names, in: scope) { (names: $0, jobs: try await client.listJobs($0)) }
+        let jobs = listing?.jobs.items ?? []
         for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
-        render(jobs) {
+        try render(gathered: listing?.jobs ?? Gathered()) {
             let now = Int64(time(nil))
-            let isOneJob = Selection(name)?.service != nil
+            let isOneJob = names.count == 1 && listing?.names.first.flatMap { Selection($0) }?.service != nil
             return isOneJob ? Self.table(of: jobs.flatMap(\.runs), now: now) : Self.table(of: jobs, now: now)
         }
     }

@@ -9,7 +9,7 @@ struct JobLogs: AppVerb {
         usage: "sctl [global options] jobs logs <name> [--run <number>] [-f] [-t]",
         discussion: """
             A node keeps a run's log for up to seven days. After that, or if the node is unreachable, only the last \
-            20 lines are available.
+            20 lines are available, and the exit code is 11.
 
             EXAMPLES:
               sctl jobs logs shop.backup           # Show the latest run
@@ -48,9 +48,13 @@ struct JobLogs: AppVerb {
             showsTimes: timestamps,
             isRaw: isatty(STDOUT_FILENO) != 1
         )
-        try await client.readLogs(ofJob: name, run: number.map(Int.init), follow: follow) { batch in
-            let text = printer.lines(of: batch, console: console)
+        var gaps = LogGaps(globals, isFollowing: false)
+        let run = number.map(Int.init)
+        try await client.readLogs(ofJob: name, run: run, follow: follow, allowsMissingNodes: true) { batch in
+            gaps.add(from: batch)
+            let text = printer.lines(of: batch)
             if isJSON { console.writeRecords(text) } else { console.write(text) }
         }
+        try gaps.finish()
     }
 }

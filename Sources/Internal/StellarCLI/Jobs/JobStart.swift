@@ -27,7 +27,7 @@ struct JobStart: AppVerb {
 
     func run(with client: ClusterClient) async throws {
         let run = try await runJob(with: client)
-        if globals.output == .json { console.print(run.source.message.jsonText()) }
+        render(run.document) { "" }
         guard run.state == .succeeded else {
             let attempts = run.attempts > 1 ? " after \(run.attempts) attempts" : ""
             throw Failure("\(run.title) failed\(attempts): it \(run.reason ?? "did not finish")", status: .notRunning)
@@ -44,7 +44,8 @@ struct JobStart: AppVerb {
         var started: JobRunSummary?
         do {
             return try await client.runJob(name) { batch in
-                let text = printer.lines(of: batch, console: console)
+                for node in batch.missingNodes { console.warn(node.description) }
+                let text = printer.lines(of: batch)
                 if isJSON { console.writeError(String(decoding: text, as: UTF8.self)) } else { console.write(text) }
             } onStart: { run in
                 started = run

@@ -3,7 +3,7 @@ import StellarAPI
 import StellarClient
 import StellarCore
 
-struct Ports: Verb {
+struct Ports: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ports",
         abstract: "List published ports.",
@@ -16,9 +16,12 @@ struct Ports: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
-    @Argument(help: "List only the ports of this app or service.", completion: NameCompletion.replicas)
+    @Argument(
+        help: "List only the ports of this app or service. (default: this directory's project, or all)",
+        completion: NameCompletion.replicas
+    )
     var name: String?
 
     @Argument(help: "Print the address that leads to this container port, such as 0.0.0.0:8080.")
@@ -36,29 +39,22 @@ struct Ports: Verb {
         port.flatMap { Self.address(of: $0, in: entry.port) }
     }
 
-    func run() async throws {
-        var ports = try await withClient { try await $0.network.ports() }
-        if let name = try await resolver(project).filter(name, for: .read) {
-            ports = ports.filter { "\($0.service).".hasPrefix("\(name).") && (port == nil || address(in: $0) != nil) }
-            if ports.isEmpty { try await checkExists(name) }
-            if let port, ports.isEmpty {
-                throw Failure(
-                    "\(name) does not publish port \(port); to reach it from here: \(Remedy("forward", name, port))",
-                    status: .notFound
-                )
-            }
+    func run(with client: ClusterClient) async throws {
+        let listing = try await list(name.map { [$0] } ?? [], in: scope) {
+            (names: $0, ports: try await client.listPorts($0))
+        }
+        let ports = listing?.ports.filter { port == nil || address(in: $0) != nil } ?? []
+        if let port, let name = listing?.names.first, ports.isEmpty {
+            throw Failure(
+                "\(name) does not publish port \(port); to reach it from here: \(Remedy("forward", name, port))",
+                status: .notFound
+            )
         }
         let addresses = Set(ports.compactMap(address)).sorted()
         render(ports) { port == nil ? Self.table(ports) : addresses.map { "\($0.singleLine)\n" }.joined() }
         for port in ports where !port.problem.isEmpty {
             console.note("port \(port.port) is not open on the contacted node: \(port.problem)")
         }
-    }
-
-    private func checkExists(_ name: String) async throws {
-        let app = try await withCluster { try await $0.definition(of: ApplicationName.app(of: name)) }.app
-        guard let service = Selection(name)?.service, app.service(named: service) == nil else { return }
-        throw Failure("\(name) not found (see: \(Remedy("ps")))", status: .notFound)
     }
 
     static func table(_ ports: [NetworkServicePort]) -> String {

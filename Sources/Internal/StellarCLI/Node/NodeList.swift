@@ -98,10 +98,6 @@ struct NodeList: Verb {
     }
 }
 
-extension [ClusterNodeHealth] {
-    var byID: [ClusterNodeHealth] { sorted { $0.node.id < $1.node.id } }
-}
-
 extension ClusterNode {
     /// The node's status. Defaults to `alive`, because a daemon that reports no status lists only nodes that responded.
     var statusText: String { status.isEmpty ? "alive" : status }

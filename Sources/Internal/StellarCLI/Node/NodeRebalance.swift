@@ -32,7 +32,7 @@ struct NodeRebalance: AppVerb {
     func run(with client: ClusterClient) async throws {
         let name = try await resolver(project).filter(name, for: .app)
         let steps = try await client.rebalance(name, dryRun: dry.dryRun)
-        render(steps) { steps.isEmpty ? "" : PlanTable.text(steps) }
+        render(steps.map(\.document)) { steps.isEmpty ? "" : PlanTable.text(steps) }
         if steps.isEmpty { console.note("nothing to move") }
     }
 }

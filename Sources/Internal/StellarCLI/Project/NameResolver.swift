@@ -45,7 +45,7 @@ struct NameResolver {
     func app() throws -> String {
         if let app = project.app { return app }
         guard let problem = project.problem else { throw ValidationError("you must specify an application name") }
-        throw Failure(problem.singleLine, status: .badAppFile, notes: ["Fix the project, or name the app with -p."])
+        throw Failure(problem.diagnostics, notes: ["Fix the project, or name the app with -p."])
     }
 
     /// Resolves apps, services and replicas. No names stand for the project's app.

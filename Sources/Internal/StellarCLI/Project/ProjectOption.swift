@@ -30,7 +30,7 @@ struct ProjectOption: ParsableArguments {
         let project = ProjectOutline.load(in: ".", options: options)
         let isNamed = options.name != nil || options.environment != nil
         if let problem = project.problem, isNamed || !options.files.isEmpty || !options.chosenEnvFiles.isEmpty {
-            throw Failure(problem.singleLine, status: .badAppFile)
+            throw Failure(problem.diagnostics)
         }
         guard project.app != nil || options.environment == nil else {
             throw Failure("--environment needs a project. Run the command in its directory, or add -p NAME")
@@ -45,6 +45,10 @@ struct ProjectScope: ParsableArguments {
 
     @Flag(name: [.long, .customShort("A")], help: "Cover the whole cluster, even in a project's directory.")
     var allApps = false
+
+    func validate() throws {
+        if allApps, project.projectName != nil { throw ValidationError("use either -p or --all-apps, not both") }
+    }
 }
 
 /// Compose's way to select a replica.
@@ -63,13 +67,37 @@ struct ReplicaIndexOption: ParsableArguments {
 }
 
 extension Verb {
-    /// Resolves the names of a listing. An empty result stands for the whole cluster.
-    func listed(_ names: [String], in scope: ProjectScope) async throws -> [String] {
-        guard !scope.allApps else { return names }
+    /// Reads a listing. Every command that lists the parts of apps selects them through this method.
+    ///
+    /// Without names, a listing covers the project, or the whole cluster if there is none or with `--all-apps`. A name must
+    /// exist, but the project need not be deployed, as in Compose.
+    ///
+    /// - Parameters:
+    ///   - resolve: Returns the full name for an argument.
+    ///   - read: Gets the full names, or none for the whole cluster. It throws `notFound` if one does not exist.
+    /// - Returns: nil if the project is not deployed.
+    @discardableResult
+    func list<Result>(
+        _ names: [String],
+        in scope: ProjectScope,
+        resolve: (NameResolver, String) async throws -> String = { try await $0.target($1, for: .read) },
+        read: ([String]) async throws -> Result
+    ) async throws -> Result? {
+        guard !scope.allApps else { return try await read(names) }
         let resolver = try resolver(scope.project)
-        guard names.isEmpty, resolver.project.app == nil else { return try await resolver.targets(names, for: .read) }
-        resolver.noteProblem()
-        return []
+        guard names.isEmpty, let app = resolver.project.app else {
+            if names.isEmpty { resolver.noteProblem() }
+            var fullNames: [String] = []
+            for name in names { fullNames.append(try await resolve(resolver, name)) }
+            return try await read(fullNames)
+        }
+        do {
+            return try await read([app])
+        } catch  where Failure(error, endpoint: nil).status == .notFound {
+            guard try await resolver.deployedServices(app) == nil else { throw error }
+            console.note("\(app) is not deployed. To cover the whole cluster, add --all-apps.")
+            return nil
+        }
     }
 
     /// Returns the resolver for the project that the options, the environment and the current directory select.

@@ -1,9 +1,10 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import SwiftProtobuf
 
-struct ProxyLogs: Verb {
+struct ProxyLogs: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
         abstract: "Show the proxy's access log.",
@@ -22,18 +23,28 @@ struct ProxyLogs: Verb {
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var project: ProjectOption
+    @OptionGroup var scope: ProjectScope
 
     @Flag(name: .shortAndLong, help: "Follow the log.") var follow = false
 
     @Option(name: .lineCount, help: ArgumentHelp("The number of past requests to show.", valueName: "count"))
     var count: UInt32 = 100
 
-    @Argument(help: "Show only the requests for this app.", completion: NameCompletion.apps) var app: String?
+    @Argument(
+        help: "Show only the requests for this app. (default: this directory's project, or all)",
+        completion: NameCompletion.apps
+    ) var app: String?
 
-    func run() async throws {
+    func run(with client: ClusterClient) async throws {
+        try await list(app.map { [$0] } ?? [], in: scope, resolve: { try await $0.target($1, for: .app) }) { names in
+            for name in names { try await client.requireExisting(name) }
+            try await show(names.first.map(ApplicationName.app(of:)))
+        }
+    }
+
+    private func show(_ app: String?) async throws {
         var request = ProxyLogsRequest()
-        request.app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:)) ?? ""
+        request.app = app ?? ""
         request.follow = follow
         request.last = count
         try await withClient(limit: nil) { client in

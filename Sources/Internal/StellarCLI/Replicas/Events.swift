@@ -46,7 +46,11 @@ struct Events: AppVerb {
     var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let names = names.isEmpty && !app.isEmpty ? [] : try await listed(names, in: scope)
+        if names.isEmpty, !app.isEmpty { return try await read(app, with: client) }
+        try await list(names, in: scope) { try await read($0 + app, with: client) }
+    }
+
+    private func read(_ names: [String], with client: ClusterClient) async throws {
         var printer = LogPrinter(isJSON: globals.output == .json)
         func show(_ records: [ReplicaLogRecord]) {
             if globals.output == .json {
@@ -63,13 +67,14 @@ struct Events: AppVerb {
             if let limit { show(Array(past.suffix(limit))) }
             limit = nil
         }
-        try await client.readEvents(try wanted.query(names + app)) { batch in
-            if let warning = batch.warning { console.note("warning: \(warning.singleLine)") }
+        var gaps = LogGaps(globals, isFollowing: wanted.follow)
+        try await client.readEvents(try wanted.query(names)) { batch in
+            gaps.add(from: batch)
             if batch.isCaughtUp { showPast() }
-            let records = batch.entries.map(\.source.message)
-            if limit == nil { show(records) } else { past += records }
+            if limit == nil { show(batch.records) } else { past += batch.records }
         }
         showPast()
+        try gaps.finish()
     }
 
     /// Formats an event, such as `2026-12-23 14:30:05  ctr-01  shop.web.0 runs at 172.16.0.5`.

@@ -57,6 +57,7 @@ struct LogOptions: ParsableArguments {
         }
         var query = LogQuery(names: names, last: last.map(Int.init), follow: follow)
         query.node = node
+        query.allowsMissingNodes = true
         if let since { query.since = date(try LogMoment.parse(since, "--since"), margin: -0.5e-6) }
         if let until { query.until = date(try LogMoment.parse(until, "--until"), margin: 0.5e-6) }
         return query
@@ -113,4 +114,30 @@ enum LogMoment {
         }
         return numbers.count == parts.count ? numbers : nil
     }
+}
+
+/// The nodes that a stream of log lines or events lacks.
+struct LogGaps {
+    let globals: GlobalOptions
+    /// Whether the stream may never end, so that the user has to be warned at once.
+    let isFollowing: Bool
+    private var missing: [ClusterMissingNode] = []
+
+    init(_ globals: GlobalOptions, isFollowing: Bool) {
+        self.globals = globals
+        self.isFollowing = isFollowing
+    }
+
+    /// Reports the missing nodes of a batch. With JSON output, they are a record in the stream.
+    mutating func add<Entry>(from batch: LogBatch<Entry>) {
+        guard !batch.missing.isEmpty else { return }
+        missing = (missing + batch.missing).merged
+        if globals.output == .json, globals.style != .name {
+            Console.current.writeRecords(Array((batch.missing.record.text(indented: false) + "\n").utf8))
+        }
+        if isFollowing { for node in batch.missingNodes { Console.current.warn(node.description) } }
+    }
+
+    /// Throws if the stream was partial.
+    func finish() throws { try missing.requireNone() }
 }

@@ -32,11 +32,9 @@ struct LogPrinter {
         (self.isColoured, self.isRaw) = (isColoured, isRaw)
     }
 
-    /// Formats a batch, and prints its warning on the console.
-    mutating func lines(of batch: LogBatch<LogLine>, console: Console) -> [UInt8] {
-        if let warning = batch.warning { console.note("warning: \(warning.singleLine)") }
+    mutating func lines(of batch: LogBatch<LogLine>) -> [UInt8] {
         let past = batch.isCaughtUp ? flush() : []
-        return past + lines(batch.entries.map(\.source.message))
+        return past + lines(batch.records)
     }
 
     mutating func lines(_ records: [ReplicaLogRecord]) -> [UInt8] {

@@ -11,7 +11,7 @@ struct Logs: AppVerb {
         usage: "sctl [global options] logs [-f] [-n <lines>] [options] [<name> ...]",
         discussion: """
             Merges the stdout and stderr of the replicas on all nodes, oldest line first. If a node does not respond, \
-            sctl prints a warning and skips it.
+            sctl shows the lines of the others and exits with 11.
 
             By default, a node keeps 50 MB of logs for each replica, including those of its earlier containers. The \
             log of a removed replica is kept for up to seven days. It is included, except that with -n you must name the \
@@ -83,7 +83,12 @@ struct Logs: AppVerb {
             printer.last = wanted.last.map(Int.init)
             query.last = nil
         }
-        try await client.readLogs(query) { show(printer.lines(of: $0, console: console)) }
+        var gaps = LogGaps(globals, isFollowing: wanted.follow)
+        try await client.readLogs(query) { batch in
+            gaps.add(from: batch)
+            show(printer.lines(of: batch))
+        }
         show(printer.flush())
+        try gaps.finish()
     }
 }

@@ -44,19 +44,19 @@ struct Ps: AppVerb {
     )
     var status: [String] = []
 
+    private static let states =
+        [ReplicaState.waiting, .pulling, .creating, .starting, .running, .restarting, .failed, .deleting, .removed]
+        .map(\.rawValue) + [RestingState.completed, .scheduled, .idle].map(\.rawValue) + ["unknown"]
+
+    func validate() throws {
+        guard let word = status.first(where: { !Self.states.contains($0) }) else { return }
+        throw ValidationError("invalid status \(quoted(word)): use \(Self.states.joined(separator: ", "))")
+    }
+
     func run(with client: ClusterClient) async throws {
-        let selections = try await listed(names, in: scope).map { name in
-            if let selection = Selection(name) { return selection }
-            throw ValidationError("invalid name \"\(name)\": use APP, APP.SERVICE or APP.SERVICE.REPLICA")
-        }
-        var replicas = try await client.apps().flatMap(\.source.message.services).filter { replica in
-            selections.isEmpty || selections.contains { ContainerID(replica.name).map($0.contains) == true }
-        }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-        if replicas.isEmpty, let first = selections.first {
-            guard names.isEmpty else { throw Failure("\(first) has no replicas", status: .notFound) }
-            console.note("\(first) has no replicas. For the whole cluster: \(Remedy("ps", "--all-apps"))")
-        }
-        if !status.isEmpty { replicas.removeAll { !status.contains(Self.state(of: $0)) } }
+        var replicas = try await list(names, in: scope, read: client.listReplicas) ?? []
+        replicas.sort { ReplicaName($0.name) < ReplicaName($1.name) }
+        if !status.isEmpty { replicas.removeAll { !status.contains($0.status.displayState) } }
         if services {
             let names = Set(replicas.compactMap { ContainerID($0.name)?.service }).sorted()
             return render(names) { names.terminated }
@@ -69,17 +69,13 @@ struct Ps: AppVerb {
         console.noteVolumeProblems(of: replicas)
     }
 
-    private static func state(of replica: RuntimeService) -> String {
-        replica.status.isNodeUnavailable ? "unknown" : replica.status.displayState
-    }
-
     /// Formats the replica table. `now` is in seconds since 1970.
     static func table(_ replicas: [RuntimeService], now: Int64, isWide: Bool = false) -> String {
         let header = ["NAME", "NODE", "STATUS", "UPTIME", "RESTARTS", "ADDRESS", "IMAGE"]
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
         for replica in replicas {
             let status = replica.status
-            let state = state(of: replica)
+            let state = status.displayState
             let node = status.isNodeUnavailable ? "\(replica.node) (\(status.nodeStatus))" : replica.node
             let health = status.health.isEmpty || status.replicaHealth == .healthy ? "" : " (\(status.health))"
             let isUp = !status.isNodeUnavailable && status.replicaState == .running && status.hasStartedAt

@@ -117,8 +117,7 @@ struct Run: Verb {
         try await lookups.addRememberedFiles(to: &options, in: ".")
         guard let missing = options.drafts.flatMap(\.diagnostics).filter(\.isAboutMissingFile).nonEmpty else { return }
         throw Failure(
-            missing.map(\.description),
-            status: .badAppFile,
+            missing,
             notes: ["To run the deployed service without these files, write \(fullName) instead of \(key)."]
         )
     }

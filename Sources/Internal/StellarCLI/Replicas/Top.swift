@@ -17,7 +17,7 @@ struct Top: AppVerb {
 
             EXAMPLES:
               sctl top shop     # Show one app
-              sctl top -o json  # Print the counters since each container started
+              sctl top -o json  # Also print the counters since each container started
             """
     )
 
@@ -39,13 +39,12 @@ struct Top: AppVerb {
     var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let names = try await listed(names, in: scope)
-        var before = try await client.usage(ofAll: names) { if globals.output == .json { console.warn($0) } }.map(
-            \.source.message
-        )
-        if globals.output == .json { return console.print(before.jsonText) }
+        let first = try await list(names, in: scope) { (names: $0, usage: try await client.listUsage($0)) }
+        guard let (names, usage) = first else { return try show(Gathered(), since: []) }
+        var before = usage.items
         var span = Self.firstSpan
-        let isLive = !noStream && isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
+        let isLive =
+            !noStream && globals.output == .table && isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
         // A background process would be stopped if it changed the terminal's settings.
         let keyboard = isLive && tcgetpgrp(STDIN_FILENO) == getpgrp() ? RawTerminal(keysOnly: true) : nil
         defer { keyboard?.restore() }
@@ -54,29 +53,26 @@ struct Top: AppVerb {
                 try await Task.sleep(for: Self.keyInterval)
                 if keyboard?.pressedKeys().contains(UInt8(ascii: "q")) == true { return }
             }
-            var missing: [String] = []
-            let now = try await client.usage(ofAll: names) { missing.append($0) }.map(\.source.message)
-            let size = isLive ? console.terminalSize() : nil
-            let table = Self.table(now, since: before)
-            guard let size else {
-                console.writeOut(table)
-                for node in missing { console.note(node.singleLine) }
-                return
-            }
+            let now = try await client.listUsage(names)
+            guard isLive, let size = console.terminalSize() else { return try show(now, since: before) }
+            let table = now.missing.nodes.map(\.description).terminated + Self.table(now.items, since: before)
             let lines = table.split(separator: "\n").prefix(max(2, size.rows - 1)).map {
                 String($0).fitting(size.columns)
             }
             console.writeOut("\u{1B}[H\u{1B}[J" + lines.joined(separator: "\n") + "\n")
-            (before, span) = (now, Self.span)
+            (before, span) = (now.items, Self.span)
         }
+    }
+
+    private func show(_ now: Gathered<ReplicaUsage>, since earlier: [ReplicaUsage]) throws {
+        let items = now.items.map { $0.adding(["cpu_percent": Self.percent($0, since: earlier)]) }
+        try render(gathered: Gathered(items, missing: now.missing)) { Self.table(now.items, since: earlier) }
     }
 
     /// Formats the usage table, sorted by descending CPU usage.
     static func table(_ replicas: [ReplicaUsage], since earlier: [ReplicaUsage]) -> String {
-        let known = Dictionary(earlier.map { ("\($0.replica) \($0.node)", $0) }, uniquingKeysWith: { $1 })
         let rows = replicas.map { replica -> (cpu: Double, cells: [String]) in
-            let before = known["\(replica.replica) \(replica.node)"]
-            let cpu = before.map { Self.percent(replica, since: $0) } ?? 0
+            let cpu = percent(replica, since: earlier)
             let limit = replica.memoryLimit == 0 ? "" : " / \(HumanSize.format(replica.memoryLimit))"
             return (
                 cpu,
@@ -92,9 +88,11 @@ struct Top: AppVerb {
         return table.text
     }
 
-    /// Returns CPU usage as a percentage of one core, or 0 if a restart has reset the container's counter.
-    private static func percent(_ now: ReplicaUsage, since before: ReplicaUsage) -> Double {
-        guard now.time > before.time, now.cpu >= before.cpu else { return 0 }
+    /// Returns CPU usage as a percentage of one core, or 0 if the container is new or has restarted.
+    private static func percent(_ now: ReplicaUsage, since earlier: [ReplicaUsage]) -> Double {
+        guard let before = earlier.first(where: { $0.replica == now.replica && $0.node == now.node }),
+            now.time > before.time, now.cpu >= before.cpu
+        else { return 0 }
         return 100 * Double(now.cpu - before.cpu) / Double(now.time - before.time)
     }
 }

@@ -8,7 +8,7 @@ struct SecretsList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List secrets and the services that use them.",
-        usage: "sctl [global options] secrets list [<app>]",
+        usage: "sctl [global options] secrets list [<app> ...]",
         discussion: """
             Secret values are not shown.
 
@@ -22,19 +22,17 @@ struct SecretsList: AppVerb {
 
     @Argument(
         help: ArgumentHelp(
-            "List only this app's secrets. (default: this directory's project, or all)",
+            "List only the secrets of this app or service. (default: this directory's project, or all)",
             valueName: "app"
         ),
         completion: NameCompletion.apps
     )
-    var app: String?
+    var apps: [String] = []
 
     func run(with client: ClusterClient) async throws {
-        let name =
-            try await self.app == nil
-            ? listed([], in: scope).first : resolver(scope.project).target(self.app, for: .app)
-        let app = name.map(ApplicationName.app(of:)) ?? ""
-        let secrets = try await client.secrets(of: app).map(\.source.message)
+        let secrets =
+            try await list(apps, in: scope, resolve: { try await $0.target($1, for: .app) }, read: client.listSecrets)
+            ?? []
         render(secrets) {
             let now = Int64(time(nil))
             var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)

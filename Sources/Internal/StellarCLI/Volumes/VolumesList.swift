@@ -1,10 +1,11 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-struct VolumesList: Verb {
+struct VolumesList: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List volumes and their copies.",
@@ -54,26 +55,27 @@ struct VolumesList: Verb {
     )
     var names: [String] = []
 
-    func run() async throws {
-        let names =
-            try await names.isEmpty || scope.allApps
-            ? listed(names, in: scope) : resolver(scope.project).volumes(names, for: .read)
-        let request = VolumeListRequest.with {
-            $0.names = names
+    func run(with client: ClusterClient) async throws {
+        let options = VolumeListRequest.with {
             $0.measure = size
             $0.estimate = !size
             $0.trash = trash
         }
-        let response = try await withClient(limit: size ? nil : Connection.answerLimit) {
-            try await $0.volumes.list(request)
+        let listing = try await list(names, in: scope, resolve: { try await $0.volume($1, for: .read) }) {
+            try await client.listVolumes($0, options)
         }
+        let response = listing ?? VolumeListResponse()
+        defer { for note in response.problems + response.warnings { console.note(note.singleLine) } }
         let now = Int64(time(nil))
         if trash {
-            render(response.trash) { Self.table(response.trash, now: now) }
+            try render(gathered: Gathered(response.trash, missing: response.missing)) {
+                Self.table(response.trash, now: now)
+            }
         } else {
-            render(response.volumes) { Self.table(response.volumes, now: now) }
+            try render(gathered: Gathered(response.volumes, missing: response.missing)) {
+                Self.table(response.volumes, now: now)
+            }
         }
-        for note in response.notes { console.note(note) }
     }
 
     /// - Parameter now: seconds since 1970.
@@ -107,8 +109,4 @@ struct VolumesList: Verb {
         }
         return table.text
     }
-}
-
-extension VolumeListResponse {
-    fileprivate var notes: [String] { (problems + warnings + missing.map { "not measured: \($0)" }).map(\.singleLine) }
 }

@@ -41,12 +41,13 @@ struct AccessService: Sendable {
                 response.cluster = parts.identity.own.cluster
                 if let end = parts.records.windowEnd(now: WallClock.now()) { response.windowEnd.seconds = end }
                 response.tokens = parts.tokens.list()
-                let shares = await cluster.everywhere {
+                let shares = await cluster.everywhere(cluster.members()) {
                     parts.admissions.waitingHosts()
                 } there: {
                     try await $0.waitingHosts()
                 }
                 response.waiting = shares.compactMap(\.value).flatMap(\.self)
+                response.missing = shares.missing()
                 return response
             },
             .unary(StellarMethods.Access.admit) { (request: AccessAdmitRequest, _) in try await admit(request) },

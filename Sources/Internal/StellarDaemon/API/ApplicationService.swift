@@ -124,7 +124,7 @@ struct ApplicationService: Sendable {
                 response.steps = try await apps.maintenance.rebalance(request.name, isDryRun: request.dryRun).map {
                     moved in
                     .with {
-                        ($0.slot, $0.node, $0.action) = (moved.id.description, moved.to, "move")
+                        ($0.replica, $0.node, $0.action) = (moved.id.description, moved.to, "move")
                         let ports = moved.ports.map(\.message).joined(separator: " ")
                         $0.note = "currently on \(moved.from)" + (ports.isEmpty ? "" : ". \(ports)")
                     }

@@ -87,6 +87,11 @@ struct ClusterService: Sendable {
             message.relay = relay ?? ""
         }
         message.scheduling = cluster.store.schedule(of: node.id)?.rawValue ?? ""
+        if let capacity = cluster.store.capacity(of: node.id) {
+            message.capacity.platform = capacity.platform
+            message.capacity.cpuMillis = capacity.cpuMillis
+            message.capacity.memory = capacity.memory
+        }
         if let addresses = cluster.store.addresses(of: node.id) {
             message.publicAddresses = addresses.public
             message.localAddresses = addresses.local

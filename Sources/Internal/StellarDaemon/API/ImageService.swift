@@ -112,22 +112,15 @@ struct ImageService: Sendable {
     /// Returns the nodes that are missing from the results, each with the reason.
     ///
     /// - Throws: This node's error, if no node returned a result.
-    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
+    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterMissingNode] {
         if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
             throw failure
         }
-        let dead = shares.map(\.node).filter { $0.status == .dead }
-        let failed = shares.compactMap { share in
-            share.failure.map { failure in
-                let isSilent = failure.code == .deadlineExceeded && !share.node.isSelf
-                return isSilent ? share.observed : share.node.without(failure.message)
-            }
-        }
-        return (dead + failed).map { $0.message(now: WallClock.now()) }
+        return shares.missing()
     }
 
     private func list() async throws -> ImagesListResponse {
-        let results = await cluster.everywhere {
+        let results = await cluster.everywhere(cluster.members()) {
             try await exchange.runtime.images().map(RuntimeImage.init)
         } there: {
             try await $0.images()
@@ -213,7 +206,7 @@ struct ImageService: Sendable {
     private func remove(_ request: PeerImageRemoval) async -> [NodeResult<[RuntimeImage]>] {
         var cluster = cluster
         cluster.limit = Self.removalLimit
-        return await cluster.everywhere {
+        return await cluster.everywhere(cluster.members()) {
             try await keeper.remove(request).map(RuntimeImage.init)
         } withClient: {
             try await $0.peerImages.remove(request).images

@@ -28,7 +28,11 @@ struct JobService: Sendable {
             methods: [
                 .unary(StellarMethods.Jobs.list) { (request: JobsListRequest, caller) in
                     let jobs = try list(request.name, for: caller)
-                    return JobsListResponse.with { $0.jobs = jobs }
+                    var response = JobsListResponse()
+                    response.jobs = jobs
+                    let nodes = jobs.flatMap { [$0.node] + $0.runs.prefix(1).map(\.node) }
+                    response.missing = await cluster.members().missing(among: Set(nodes))
+                    return response
                 },
                 .unary(StellarMethods.Jobs.start.name) {
                     (request: JobsStartRequest, call: RPCServerCall) async throws -> JobsRun in
@@ -61,12 +65,7 @@ struct JobService: Sendable {
             )
         }
         try caller.checkApps([name])
-        let selection = try Self.selection(name)
-        let found = try messages(of: selection)
-        guard !found.isEmpty || selection.service == nil else {
-            throw StellarError(.notFound, "\(name) is not a job (see: \(Remedy("jobs", "list")))")
-        }
-        return found
+        return try messages(of: Self.selection(name))
     }
 
     private func start(_ request: JobsStartRequest, by requester: Requester, isForwarded: Bool) async throws -> JobsRun

@@ -67,7 +67,7 @@ struct MonitorService: Sendable {
 
     private func history(_ request: MonitorHistoryRequest) async throws -> MonitorHistoryResponse {
         _ = try cache.current.desired(request.app)
-        let results = await cluster.everywhere {
+        let results = await cluster.everywhere(cluster.members()) {
             await monitor.meter.history(request)
         } there: {
             try await $0.history(request)
@@ -75,7 +75,7 @@ struct MonitorService: Sendable {
         return .with {
             $0.step = results.first?.value?.step ?? 0
             $0.points = MetricHistory.sum(results.flatMap { $0.value?.points ?? [] })
-            $0.missing = results.filter { $0.value == nil && $0.node.belongs }.map(\.node.id)
+            $0.missing = results.missing()
         }
     }
 }

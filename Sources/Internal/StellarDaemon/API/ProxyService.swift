@@ -105,12 +105,6 @@ struct ProxyService: Sendable {
         guard request.last <= Self.maximumLogEntries else {
             throw RPCError(.invalidArgument, "cannot show more than \(Self.maximumLogEntries) past requests")
         }
-        if !request.app.isEmpty, await !proxy.routes.apps.contains(request.app) {
-            throw RPCError(
-                .notFound,
-                "the proxy serves no app named \"\(request.app.prefix(64))\"; see: \(Remedy("proxy", "list", "--status"))"
-            )
-        }
         let log = AccessLog(directory: proxy.process.logDirectory)
         var limit = Int(request.last)
         while true {

@@ -26,7 +26,7 @@ struct ReplicaService: Sendable {
                     try await events.read(request) { try await writer.send($0) }
                 },
                 .unary(StellarMethods.Replicas.usage) { (request: ReplicaUsageRequest, _) in
-                    try await meter.read(request)
+                    try await meter.read(request, cache: logs.cache)
                 },
                 .bidirectional(StellarMethods.Replicas.exec) {
                     (requests: ReplicaCommands.Requests, responses: ReplicaCommands.Responses, call) in

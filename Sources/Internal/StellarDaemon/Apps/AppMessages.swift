@@ -13,7 +13,7 @@ extension SlotProgress {
     /// - Parameter own: This node's ID, used if the update does not name a node.
     func message(own: String) -> ApplicationCreateProgress {
         var message = ApplicationCreateProgress()
-        message.slot = id.description
+        message.replica = id.description
         message.node = node.isEmpty ? own : node
         message.state = state.rawValue
         message.message = self.message
@@ -32,7 +32,7 @@ extension SlotProgress {
 
     /// Returns nil if the message has no valid replica ID, or has a state that this version does not know.
     init?(_ message: ApplicationCreateProgress) {
-        guard let id = ContainerID(message.slot), let state = SlotState(rawValue: message.state) else { return nil }
+        guard let id = ContainerID(message.replica), let state = SlotState(rawValue: message.state) else { return nil }
         self.init(id: id, node: message.node, state: state, message: message.message, log: message.log)
         restingState = message.restingState
         guard !message.layerStatus.isEmpty else { return }

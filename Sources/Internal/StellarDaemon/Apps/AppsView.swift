@@ -39,7 +39,6 @@ package struct AppsView: Sendable {
         for index in app.services.indices { app.services[index].volumes.removeAll(where: \.isOfImage) }
         message.definition = ApplicationCreateRequest(app)
         let revision = AppHistory(of: name, in: reconciler.store).current(in: desired)
-        message.version = UInt32(clamping: revision?.number ?? 0)
         if let provenance = revision?.provenance { message.definition.provenance = ApplicationProvenance(provenance) }
         return message
     }
@@ -178,6 +177,7 @@ struct AppsSnapshot: Sendable {
         message.name = desired.app.name
         message.labels = desired.app.labels.list
         message.createdAt.seconds = desired.createdAt
+        message.version = UInt32(clamping: desired.release.id.number)
         message.imageUpdates = store.imageUpdates(of: desired).map(\.service.name)
         if let counts = serverErrors(of: desired.name) {
             message.recentErrors = counts.errors

@@ -87,7 +87,10 @@ extension Orchestrator {
             preview.preStartSteps
             + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app), policy: context.policy)
         if let reason = preview.backupReason {
-            response.steps.insert(.with { ($0.slot, $0.action, $0.note) = (app, "run", "a backup, \(reason)") }, at: 0)
+            response.steps.insert(
+                .with { ($0.replica, $0.action, $0.note) = (app, "run", "a backup, \(reason)") },
+                at: 0
+            )
         }
         response.warnings = preview.warnings
         response.migrationRisk = preview.migrationRisk ?? ""
@@ -129,7 +132,7 @@ extension ChangePlan {
         return AppPlan(from: before, to: after).steps.map { step in
             let (action, note) = action(of: step)
             var message = ApplicationPlanStep()
-            message.slot = step.slot.id.description
+            message.replica = step.slot.id.description
             message.node = step.node
             message.action = action
             var notes = note.map { [$0] } ?? []
@@ -168,7 +171,7 @@ extension ChangePlan {
                 _,
                 step in
                 .with { message in
-                    message.slot = "\(app.name).\(service.name)"
+                    message.replica = "\(app.name).\(service.name)"
                     message.action = "run"
                     message.note = "pre_start: \(step.command.joined(separator: " "))"
                 }

@@ -9,6 +9,8 @@ import Synchronization
 
 /// Receives the logs of another node's replicas.
 final class RemoteLog: LogSource {
+    static let unreachable = "it is unreachable"
+
     /// The timeout for the first response. It limits how long an unreachable node delays the others.
     private static let firstLimit = Duration.seconds(3)
     /// The timeout for later responses, for which the node may have to search large files.
@@ -45,7 +47,7 @@ final class RemoteLog: LogSource {
             let isLate = state.withLock { state in
                 let limit = distance.timeout(state.hasResponded ? Self.limit : Self.firstLimit)
                 guard let waiting = state.waiting, clock.now - waiting > limit else { return false }
-                state.problem = "\(node) is unreachable"
+                state.problem = Self.unreachable
                 return true
             }
             if isLate { return }
@@ -73,7 +75,7 @@ final class RemoteLog: LogSource {
             if cause.code == .notFound {
                 state.hasNoLogs = true
             } else {
-                state.problem = state.problem ?? "\(node): \(cause.message)"
+                state.problem = state.problem ?? cause.message
             }
         }
     }
@@ -88,6 +90,6 @@ final class RemoteLog: LogSource {
             if !next.live { try await send(next) }
         }
         guard !Task.isCancelled, !state.withLock({ $0.hasNoLogs }) else { return }
-        try await send(.with { $0.warning = "lost the connection to \(node)" })
+        try await send(.with { $0.missing = [ClusterMissingNode(node, reason: "the connection was lost")] })
     }
 }

@@ -53,7 +53,7 @@ package struct ReplicaLogs: Sendable {
         }
         let isAboutAll = content == .events && request.names.isEmpty
         let selections = isAboutAll ? [] : try ReplicaSearch.selections(request.names)
-        let all = await cluster.nodes()
+        let all = await cluster.members()
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
         guard !nodes.isEmpty else { throw StellarError(.notFound, "node \(request.node) not found") }
         let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span, isTail: request.hasLast) : []
@@ -62,12 +62,14 @@ package struct ReplicaLogs: Sendable {
             request.hasSince || request.hasUntil || !request.node.isEmpty || request.hasLast && request.last == 0
         let mayBeEmpty = content == .events && (isFiltered || request.follow)
         let unknown = mayBeEmpty ? [] : selections.filter { !isKnown($0) }.map(\.description)
-        try await warn(selections, nodes, send)
+        // Any node may have events of an app.
+        let homes = content == .events ? Set(nodes.map(\.id)) : cache.nodes(of: selections)
         // The first response shows the caller that the call works, however long the search takes.
-        try await send(ReplicaLogsResponse())
+        try await send(.with { $0.missing = nodes.missing(among: homes) })
         guard nodes.contains(where: \.isReachable) else {
             var isFound = content == .output && !own.isEmpty
             try await LogMerge(sources: own).run { records in
+                guard let records = filter(records, for: selections, unknown: unknown).nonEmpty else { return }
                 isFound = true
                 try await send(.with { $0.records = records })
             }
@@ -82,26 +84,25 @@ package struct ReplicaLogs: Sendable {
         try await readEverywhere(own, nodes.filter(\.isReachable), selections, request, unknown, send)
     }
 
+    /// Leaves out the events of a whole app if only unknown parts of it are selected. They would make a typo look like a service.
+    private func filter(
+        _ records: [ReplicaLogRecord],
+        for selections: [Selection],
+        unknown: [String]
+    ) -> [ReplicaLogRecord] {
+        guard !unknown.isEmpty else { return records }
+        let apps = cache.current.apps
+        return records.filter { record in
+            apps[record.replica] == nil
+                || selections.contains { $0.app == record.replica && !unknown.contains($0.description) }
+        }
+    }
+
     /// Whether the selected app, service or replica exists, even if it has no output.
     private func isKnown(_ selection: Selection) -> Bool {
         guard let desired = cache.current.apps[selection.app] else { return false }
         return selection.service == nil || !desired.stopped(selection).isEmpty
             || desired.assignment.entries.contains { selection.contains($0.slot) }
-    }
-
-    /// Warns the client about unreachable nodes, whose logs will be missing.
-    private func warn(_ selections: [Selection], _ nodes: [NodeView], _ send: Send) async throws {
-        let homes = Set(
-            selections.flatMap { selection in
-                cache.current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }.map(\.node)
-                    ?? []
-            }
-        )
-        // Any node may have events of an app.
-        let missing = content == .events ? "some events may be missing" : "some logs are missing"
-        for node in nodes where !node.isAvailable && (content == .events || homes.contains(node.id)) {
-            try await send(.with { $0.warning = "\(missing): \(node.standing)" })
-        }
     }
 
     private func logs(_ selections: [Selection], _ span: ReplicaLog.Span, isTail: Bool) throws -> [ReplicaLog] {
@@ -162,12 +163,13 @@ package struct ReplicaLogs: Sendable {
             let sources: [any LogSource] = own + remote.sorted { $0.key < $1.key }.map(\.value)
             var hasLines = false
             try await LogMerge(sources: sources).run { records in
+                guard let records = filter(records, for: selections, unknown: unknown).nonEmpty else { return }
                 hasLines = true
                 try await send(.with { $0.records = records })
             }
             for node in others {
-                let failure = remote[node.id].map(\.failure) ?? "\(node.id) is unreachable"
-                if let failure { try await send(.with { $0.warning = failure }) }
+                let failure = remote[node.id].map(\.failure) ?? RemoteLog.unreachable
+                if let failure { try await send(.with { $0.missing = [ClusterMissingNode(node.id, reason: failure)] }) }
             }
             if let name = unknown.first, !hasLines {
                 throw StellarError(.notFound, "\(name) not found")
@@ -279,6 +281,17 @@ package struct ReplicaLogs: Sendable {
             }
             if isQuiet { try await cluster.clock.sleep(for: Self.period) }
         }
+    }
+}
+
+extension LiveAppCache {
+    /// The nodes that the selected replicas are assigned to.
+    func nodes(of selections: [Selection]) -> Set<String> {
+        Set(
+            selections.flatMap { selection in
+                current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }.map(\.node) ?? []
+            }
+        )
     }
 }
 

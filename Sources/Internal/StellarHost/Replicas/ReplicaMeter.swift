@@ -3,7 +3,7 @@ package import StellarCore
 package import StellarPeers
 import StellarRPC
 package import StellarRuntime
-import StellarState
+package import StellarState
 import StellarSystem
 import SwiftProtobuf
 
@@ -28,19 +28,16 @@ package struct ReplicaMeter: Sendable {
         self.restarts = restarts
     }
 
-    package func read(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
+    package func read(_ request: ReplicaUsageRequest, cache: LiveAppCache) async throws -> ReplicaUsageResponse {
         let selections = request.names.isEmpty ? nil : try ReplicaSearch.selections(request.names)
-        let shares = await cluster.everywhere(here: { try await here() }, there: { try await $0.usage() })
+        let homes = selections.map(cache.nodes(of:))
+        let nodes = await cluster.members().filter { $0.isAvailable || homes?.contains($0.id) != false }
+        let shares = await cluster.everywhere(nodes, here: { try await here() }, there: { try await $0.usage() })
         var response = ReplicaUsageResponse()
-        for share in shares where share.node.belongs && share.node.isAvailable {
-            if let failure = share.failure { response.missing.append("\(share.node.id): \(failure.message)") }
-            response.replicas += (share.value ?? []).filter { usage in
-                guard let selections, let id = ContainerID(usage.replica) else { return selections == nil }
-                return selections.contains { $0.contains(id) }
-            }
-        }
-        guard selections == nil || !response.replicas.isEmpty || !response.missing.isEmpty else {
-            throw StellarError(.notFound, "no running replica of \(request.names.joined(separator: ", "))")
+        response.missing = shares.missing()
+        response.replicas = shares.flatMap { $0.value ?? [] }.filter { usage in
+            guard let selections, let id = ContainerID(usage.replica) else { return selections == nil }
+            return selections.contains { $0.contains(id) }
         }
         return response
     }
@@ -57,6 +54,7 @@ package struct ReplicaMeter: Sendable {
                 ($0.cpu, $0.memory) = (used.cpu, used.memory)
                 ($0.memoryLimit, $0.processes) = (used.memoryLimit ?? 0, used.processes)
                 ($0.received, $0.sent) = traffic
+                $0.measuredAt.seconds = WallClock.now()
                 $0.restarts = UInt32(clamping: restarts(id))
             }
         }

@@ -63,7 +63,8 @@ extension JobsLogsResponse {
     package init(storedLinesOf run: JobRun, because reason: String) {
         self.init()
         self.run = JobsRun(run)
-        warning = run.output.isEmpty ? reason : "\(reason); showing only the last lines"
+        let reason = run.output.isEmpty ? reason : "\(reason); showing only the last lines"
+        missing = [ClusterMissingNode(run.node, reason: reason)]
         records = run.output.map { line in
             .with { record in
                 record.replica = run.container.description

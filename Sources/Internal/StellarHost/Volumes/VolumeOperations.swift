@@ -40,6 +40,8 @@ package struct VolumeOperations: Sendable {
         let nodes = await apps.context.nodes()
         let view = VolumesView(cache: apps.context.cache, nodes: nodes, now: cluster.clock.unixSeconds)
         var response = try view.list(request)
+        let listed = Set(response.volumes.map(\.node) + response.trash.map(\.node))
+        response.missing = await cluster.members().missing(among: listed)
         guard request.measure || request.estimate else { return response }
         let present = response.volumes.filter { $0.hasCreatedAt && (request.measure || !$0.hasSize) }
         var query = PeerNodeVolumeSizesRequest()
@@ -54,13 +56,8 @@ package struct VolumeOperations: Sendable {
         } there: { [query] in
             try await $0.volumeSizes(query).sizes
         }
-        for result in results {
-            if let sizes = result.value {
-                response.add(sizes, of: result.node.id)
-            } else if request.measure {
-                response.missing.append("\(result.node.id): \(result.failure?.message ?? result.node.standing)")
-            }
-        }
+        for result in results { response.add(result.value ?? [:], of: result.node.id) }
+        if request.measure { response.missing = (response.missing + results.missing()).merged }
         return response
     }
 

@@ -46,6 +46,11 @@ package struct ClusterOperations: Sendable {
         return seen + store.unseenNodes(besides: seen).filter { !removed.contains($0.id) }.map(\.presumedDead)
     }
 
+    /// The nodes that a complete answer needs: all that have not been removed, even if their daemon has stopped.
+    package func members() async -> [NodeView] {
+        await nodesIncludingUnseen().filter { $0.belongs || store.capacity(of: $0.id) != nil }
+    }
+
     /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.
     ///
     /// - Parameter nodes: The nodes to include, or nil for all nodes.

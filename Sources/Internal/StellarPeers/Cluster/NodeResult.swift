@@ -1,3 +1,4 @@
+package import StellarAPI
 package import StellarRPC
 package import StellarState
 
@@ -56,6 +57,11 @@ extension Array {
 }
 
 extension Array {
+    /// The nodes that have no result.
+    package func missing<Value>() -> [ClusterMissingNode] where Element == NodeResult<Value> {
+        filter { $0.value == nil }.map(\.observed.missing)
+    }
+
     /// Describes the first node that has no result, or returns nil if all nodes succeeded.
     package func firstFailure<Value>() -> String? where Element == NodeResult<Value> {
         first { $0.node.belongs && $0.value == nil }.map { share in

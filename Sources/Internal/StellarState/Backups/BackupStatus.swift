@@ -89,14 +89,30 @@ package struct BackupStatus: Sendable {
             "The last complete backup is \(RelativeTime.format(.seconds(min(max(now &- lastSuccess, 1), 1 << 32)))) old."
     }
 
-    /// One sentence about the most serious failure. It has no details, because errors can quote an app's output.
+    /// The most serious failure of scheduled backups.
+    package enum Fault: String, Sendable {
+        case paused, damaged, failed, overdue
+        case maintenanceFailed = "maintenance_failed"
+    }
+
+    package func fault(now: Int64) -> Fault? {
+        if predatesRotation { return .paused }
+        if outcomes[.damage] != nil { return .damaged }
+        if outcomes[.backup]?.errors.isEmpty == false { return .failed }
+        if isOverdue(now: now) { return .overdue }
+        return outcomes[.maintenance]?.errors.isEmpty == false ? .maintenanceFailed : nil
+    }
+
+    /// One sentence about the fault. It has no details, because errors can quote an app's output.
     package func problem(now: Int64) -> String? {
-        if predatesRotation { return "Backups are paused, because the cluster's keys were rotated." }
-        if outcomes[.damage] != nil { return "The stored backups are damaged." }
-        if outcomes[.backup]?.errors.isEmpty == false { return "The last backup failed." }
-        if isOverdue(now: now) { return "The scheduled backup is overdue." }
-        if outcomes[.maintenance]?.errors.isEmpty == false { return "Old backups could not be deleted or read back." }
-        return nil
+        switch fault(now: now) {
+        case .paused: "Backups are paused, because the cluster's keys were rotated."
+        case .damaged: "The stored backups are damaged."
+        case .failed: "The last backup failed."
+        case .overdue: "The scheduled backup is overdue."
+        case .maintenanceFailed: "Old backups could not be deleted or read back."
+        case nil: nil
+        }
     }
 }
 

@@ -152,6 +152,9 @@ package struct NodeView: Sendable, Hashable {
         }
     }
 
+    /// The entry that tells a client that this node's part of a result is missing.
+    package var missing: ClusterMissingNode { ClusterMissingNode(id, reason: reason.nonEmpty ?? standing) }
+
     /// Why the last reported states of the node's replicas must be shown as unknown; nil if they are up to date.
     package var whyStateIsUnknown: String? { isAvailable ? statusFault.map { "\(id) \($0.explanation)" } : standing }
 
@@ -197,6 +200,11 @@ package struct NodeView: Sendable, Hashable {
 extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
+
+    /// The entries for those of the named nodes that are unavailable.
+    package func missing(among names: Set<String>) -> [ClusterMissingNode] {
+        filter { !$0.isAvailable && names.contains($0.id) }.map(\.missing)
+    }
 
     /// The candidates to lead or store `key`, in their rendezvous order. Nodes that cannot write to their disks are
     /// candidates only if no other node is available.

@@ -1,6 +1,5 @@
 import ArgumentParser
 import StellarAPI
-import StellarClient
 import StellarPlatform
 import SwiftProtobuf
 
@@ -16,8 +15,10 @@ struct ClusterQuarantineList: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.cluster.quarantine() }
-        render(response) { Self.table(response.writes, now: Int64(time(nil))) }
-        for complaint in response.nodes.complaints { console.note(complaint.singleLine) }
+        let missing = response.nodes.filter { !$0.error.isEmpty }.map { ClusterMissingNode($0.node, reason: $0.error) }
+        try render(gathered: Gathered(response.writes, missing: missing)) {
+            Self.table(response.writes, now: Int64(time(nil)))
+        }
     }
 
     /// Formats the table of quarantined writes. `now` is in seconds since 1970.
