@@ -100,29 +100,19 @@ extension ClusterClient {
     /// Moves the volumes that services have, one group at a time. One failure does not stop the other moves.
     ///
     /// - Returns: A message for each volume that did not move.
-    private func moveVolumes(from node: String, progress: NodeProgressHandler) async throws -> [String] {
+    private func moveVolumes(from node: String, progress: @escaping NodeProgressHandler) async throws -> [String] {
         var moved = Set<String>()
         var failures: [String] = []
         for volume in try await primaries(on: node)
         where volume.use != .unused && !volume.global && !moved.contains(volume.id) {
-            var outcome: VolumeOutcome?
-            var reason = "the daemon did not report a result (see: \(Remedy("volumes", "list", volume.id)))"
-            try await call { api in
-                do {
-                    try await api.volumes.move(.with { $0.name = volume.id }) { response in
-                        guard !response.hasOutcome else { return outcome = response.outcome }
-                        await progress(
-                            .transfer(volume: response.volume, step: response.step, sentBytes: response.bytes)
-                        )
-                    }
-                } catch let error as RPCError {
-                    try Task.checkCancellation()
-                    outcome = nil
-                    reason = error.message
-                }
-            }
-            guard let outcome else {
-                failures.append("the move of \(volume.id) did not finish: \(reason)")
+            let outcome: VolumeChange
+            do {
+                outcome = try await moveVolume(volume.id) { await progress(.transfer($0)) }
+            } catch {
+                try Task.checkCancellation()
+                failures.append(
+                    "the move of \(volume.id) did not finish: \((error as? RPCError)?.message ?? "\(error)")"
+                )
                 continue
             }
             moved.formUnion(outcome.volumes)

@@ -2,13 +2,13 @@ import StellarAPI
 public import StellarCore
 
 /// A step of a node's drain or removal.
-public enum NodeEvent: Sendable, Hashable, Codable {
+public enum NodeEvent: Sendable, Hashable {
     /// A sentence for the user.
     case message(String)
     /// A sentence that the user should see even if progress is hidden.
     case warning(String)
-    /// A volume is moving. The steps are `pulling`, `copying`, `stopping`, `finishing`, `copied` and `starting`.
-    case transfer(volume: String, step: String, sentBytes: UInt64)
+    /// A volume is moving.
+    case transfer(VolumeTransfer)
     /// The node is no longer a member of the cluster. Later events are about its volumes and replicas.
     case removed
 }

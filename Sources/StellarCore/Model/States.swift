@@ -87,3 +87,19 @@ public enum AppState: String, Sendable, Codable {
     /// The app has no replicas.
     case stopped
 }
+
+/// A step of a volume's copy or move.
+public enum VolumeStep: String, Sendable {
+    /// The new node pulls the images of the replicas.
+    case pulling
+    /// The data is copied while the replicas run.
+    case copying
+    /// The replicas stop.
+    case stopping
+    /// The last changes are sent.
+    case finishing
+    /// The new node has all of the data.
+    case copied
+    /// The replicas start on the new node.
+    case starting
+}

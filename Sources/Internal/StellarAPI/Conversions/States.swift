@@ -12,11 +12,6 @@ package enum ProxyState: String, Sendable {
     case running, unused, failed
 }
 
-/// A step of a volume copy or move.
-package enum VolumeStep: String, Sendable {
-    case pulling, copying, stopping, finishing, copied, starting
-}
-
 extension RuntimeReplicaStatus {
     /// The state of a replica whose node is unavailable, or cannot keep its status up to date.
     package static let unknownState = "unknown"

@@ -129,7 +129,13 @@ struct ApplicationsRollback: AppVerb {
         let version = isVersion ? self.name : self.version
         let name = try await wholeApp(named: isVersion ? nil : self.name, with: resolver)
         guard !withData else {
-            return try await restore(Self.restoreRequest(for: name), isConfirmed: yes, isDryRun: dry.dryRun)
+            return try await restore(
+                name,
+                RestoreOptions(source: .beforeLastDeploy),
+                with: client,
+                isConfirmed: yes,
+                isDryRun: dry.dryRun
+            )
         }
         let allowsEmptyVolumes = allow.contains(.emptyVolumes)
         let plan = try await client.plan(rollingBack: name, to: version, allowingEmptyVolumes: allowsEmptyVolumes)
@@ -148,16 +154,10 @@ struct ApplicationsRollback: AppVerb {
         }
     }
 
-    private static func restoreRequest(for app: String) -> BackupRestoreRequest {
-        var request = BackupRestoreRequest()
-        request.name = app
-        request.beforeDeploy = true
-        return request
-    }
-
     /// Asks whether the old version may run on migrated data, and suggests `--with-data` if the cluster can plan that.
     private func confirmMigratedData(of app: String, mayRestore: Bool) async throws {
-        if mayRestore, await canRestore(app) {
+        let options = RestoreOptions(source: .beforeLastDeploy)
+        if mayRestore, (try? await withCluster { try await $0.prepareRestore(of: app, options: options) }) != nil {
             console.warn(
                 "to restore the data from before the last deploy too: \(Remedy("rollback", app, "--with-data"))"
             )
@@ -168,12 +168,5 @@ struct ApplicationsRollback: AppVerb {
         guard console.confirm("The old version may not be able to read the data. Roll back anyway?") else {
             throw Failure("nothing was rolled back", status: .conflict)
         }
-    }
-
-    private func canRestore(_ app: String) async -> Bool {
-        let planned: Void? = try? await withClient {
-            try await $0.backups.planRestore(Self.restoreRequest(for: app)) { _ in }
-        }
-        return planned != nil
     }
 }

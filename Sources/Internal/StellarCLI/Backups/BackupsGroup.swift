@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import SwiftProtobuf
@@ -97,8 +98,12 @@ struct BackupsRun: Verb {
 
     func run() async throws {
         let app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:))
-        let backup = try await followBackup { try await $0.run(.with { $0.app = app ?? "" }, $1) }
-        render(backup) { "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.size))).\n" }
+        let backup = try await console.showingBackup { show in
+            try await withCluster { try await $0.backUp(app, progress: show) }
+        }
+        render(backup.document) {
+            "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.sizeBytes))).\n"
+        }
     }
 }
 
@@ -150,12 +155,15 @@ struct BackupsRestore: Verb {
 
     func run() async throws {
         let name = try await resolver(project).backupEntry(name, for: .change)
-        var request = BackupRestoreRequest.with { ($0.name, $0.at, $0.newName) = (name, at ?? "", newName ?? "") }
-        (request.undo, request.noBackup, request.discardCurrent, request.images) = (
-            undo, noBackup, discardCurrent, images
+        let options = RestoreOptions(
+            source: undo ? .beforeLastRestore : at.map { .at($0) } ?? .latest,
+            newName: newName,
+            backsUpFirst: !noBackup,
+            mayDeleteFirst: discardCurrent,
+            includesCode: withCode,
+            isImagesOnly: images
         )
-        request.withCode = withCode
-        try await restore(request, isConfirmed: yes, isDryRun: dryRun)
+        try await withOneConnection { try await restore(name, options, with: $0, isConfirmed: yes, isDryRun: dryRun) }
     }
 }
 
@@ -171,7 +179,7 @@ struct BackupsVerify: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        _ = try await followBackup { try await $0.verify(.init(), $1) }
+        try await console.showingBackup { show in try await withCluster { try await $0.verifyBackups(progress: show) } }
         report("", "verified", "All stored data is intact.")
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPC
@@ -181,13 +182,13 @@ struct ClusterInit: Verb {
         func call() async throws -> BackupEvent {
             // A restore changes the ID of the server's cluster.
             SavedContext.forgetCluster(of: context)
-            let progress = BackupProgress(console)
-            defer { progress.finish() }
-            var last = BackupEvent()
-            try await withClient(.context(context), limit: nil) { client in
-                try await client.backups.restoreCluster(request) { event in
-                    progress.show(event)
-                    last = event
+            var (last, step) = (BackupEvent(), "")
+            try await console.showingBackup { show in
+                try await withClient(.context(context), limit: nil) { client in
+                    try await client.backups.restoreCluster(request) { message in
+                        for event in BackupProgress.all(in: message, after: &step) { await show(event) }
+                        last = message
+                    }
                 }
             }
             return last

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 
 struct NodeAdd: Verb {
@@ -276,7 +277,7 @@ private struct Enrollment {
         var change = change
         change.node = installer.name
         change.isNew = installer.isNew
-        let preview = try await command.withClient(context.endpoint()) { [change] in
+        let preview = try await command.withCluster(context.endpoint()) { [change] in
             try await $0.previewPorts(after: change)
         }
         for message in preview.messages where listedPorts.insert(message).inserted { console.note(message.singleLine) }

@@ -1,14 +1,7 @@
 import StellarAPI
+import StellarClient
 import StellarCore
 import SwiftProtobuf
-
-extension APIClient {
-    /// Asks the cluster which ports a change of a node would make public or close.
-    func previewPorts(after change: NetworkNodeChange) async throws -> NetworkPortPreview {
-        let response: NetworkPortsResponse = try await network.ports(.with { $0.change = change })
-        return response.preview
-    }
-}
 
 extension Verb {
     /// Asks before a change of a node makes a private port public. Without a terminal, it refuses the change.
@@ -32,7 +25,7 @@ extension Verb {
         change.node = name
         change.isNew = true
         change.isPublic = true
-        let messages = try await withClient { [change] in try await $0.previewPorts(after: change) }.messages
+        let messages = try await withCluster { [change] in try await $0.previewPorts(after: change) }.messages
         guard !messages.isEmpty else { return }
         console.note("If \(name) has a public address:".singleLine)
         for message in messages { console.note("  " + message.singleLine) }

@@ -64,7 +64,7 @@ struct NodeDrain: Verb {
 }
 
 extension Console {
-    /// Runs a drain or a removal with a handler that prints its events.
+    /// Runs a drain, a removal or a volume transfer with a handler that prints its events.
     func showingProgress<Result>(
         of body: (@escaping ClusterClient.NodeProgressHandler) async throws -> Result
     ) async throws -> Result {
@@ -75,8 +75,7 @@ extension Console {
             switch event {
             case .message(let text): note(text.singleLine)
             case .warning(let text): warn(text)
-            case .transfer(let volume, let step, let bytes):
-                printer.withLock { $0.print(step, of: volume, bytes: bytes) }
+            case .transfer(let transfer): printer.withLock { $0.print(transfer) }
             case .removed: break
             }
         }

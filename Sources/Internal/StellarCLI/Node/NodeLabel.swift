@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import SwiftProtobuf
 
@@ -51,15 +52,13 @@ struct NodeLabel: Verb {
     func run() async throws {
         let request = try makeRequest()
         guard changes.isEmpty else {
-            let change = NetworkNodeChange.with {
-                $0.node = request.node
-                $0.labels = request.labels
-                $0.removedKeys = request.removedKeys
+            let (node, labels, keys) = (request.node, request.labels, request.removedKeys)
+            try await withOneConnection { client in
+                let plan = try await client.plan(labelingNode: node, setting: labels, removing: keys)
+                for message in plan.messages { console.note(message.singleLine) }
+                if !yes { try confirmExposure(of: plan.exposedServices, on: node) }
+                try await client.labelNode(node, setting: labels, removing: keys, allowingPublicPorts: true)
             }
-            let preview = try await withClient { try await $0.previewPorts(after: change) }
-            for message in preview.messages { console.note(message.singleLine) }
-            if !yes { try confirmExposure(of: preview.exposedServices, on: request.node) }
-            try await withClient { try await $0.cluster.label(request) }
             return report(request.node, "labeled")
         }
         let nodes: [ClusterNode] = try await withClient { try await $0.cluster.nodes() }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import SwiftProtobuf
 
@@ -39,7 +40,7 @@ struct NodeCordon: Verb {
 
     func run() async throws {
         let node = try argument.name
-        _ = try await withClient { try await $0.cluster.schedule(node, .cordon) }
+        try await withCluster { try await $0.cordonNode(node) }
         report(node, "cordoned")
         console.note("to undo: \(Remedy("node", "uncordon", node))")
     }
@@ -78,7 +79,7 @@ struct NodeUncordon: Verb {
             try await withClient { try await $0.backups.reinstate(.with { $0.node = node }) }
             console.note("\(node) is reinstated. To see what is left to do: \(Remedy("cluster", "health"))".singleLine)
         }
-        _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
+        try await withCluster { try await $0.uncordonNode(node) }
         report(node, "uncordoned")
         console.note("replicas do not move back automatically; to spread them, run: \(Remedy("node", "rebalance"))")
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCompose
 import StellarCore
 import StellarRPC
@@ -30,7 +31,7 @@ struct VolumesCreate: Verb {
 
     func run() async throws {
         let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
-        let outcome = try await withClient { try await $0.volumes.create(volume, on: node ?? "") }
+        let outcome = try await withCluster { try await $0.createVolume(volume, on: node) }
         report(outcome, action: "created", text: "created \(outcome.volumeList) on \(outcome.nodeList)")
     }
 }
@@ -59,11 +60,7 @@ struct VolumesRename: Verb {
 
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
-        let request = VolumeRenameRequest.with {
-            $0.name = name
-            $0.newName = newName
-        }
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.rename(request) }
+        let outcome = try await withCluster { try await $0.renameVolume(name, to: newName) }
         report(outcome, action: "renamed", text: "renamed \(name) to \(outcome.volumeList)")
     }
 }
@@ -114,13 +111,9 @@ struct VolumesDelete: Verb {
     }
 
     private func deletePermanently(_ volume: String) async throws {
-        let request = VolumePurgeRequest.with {
-            $0.name = volume
-            $0.node = node ?? ""
-            $0.trashOnly = trashOnly
-            $0.confirmed = yes
+        let outcome = try await withCluster {
+            try await $0.purgeVolume(volume, on: node, trashOnly: trashOnly, acceptingDataLoss: yes)
         }
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.purge(request) }
         let part = trashOnly ? "the trashed data" : "the data"
         report(
             outcome,
@@ -132,7 +125,7 @@ struct VolumesDelete: Verb {
     func run() async throws {
         let volume = try await resolver(argument.project).volume(argument.volume, for: .change)
         if purge { return try await deletePermanently(volume) }
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(volume, on: node ?? "") }
+        let outcome = try await withCluster { try await $0.deleteVolume(volume, on: node) }
         let part = node == nil ? "" : "the copy of "
         report(outcome, action: "deleted", text: "deleted \(part)\(outcome.volumeList) on \(outcome.nodeList)")
         // Without an item, undelete would not bring back this node's data if the volume has newer data elsewhere.
@@ -196,11 +189,11 @@ struct VolumesPrune: Verb {
         }
         let volumes = Set(unused.map(\.id)).sorted()
         let console = console
-        let failures = try await withClient(limit: nil) { client in
+        let failures = try await withCluster { client in
             var failures: [(volume: String, error: RPCError)] = []
             for volume in volumes {
                 do {
-                    let outcome = try await client.volumes.delete(volume)
+                    let outcome = try await client.deleteVolume(volume)
                     if isTable { console.print("deleted \(volume) on \(outcome.nodeList)".singleLine) }
                 } catch let error as RPCError {
                     failures.append((volume, error))

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPCProtobuf
@@ -109,6 +110,7 @@ struct VolumesImport: Verb {
                 try await call.send(.with { $0.digest = "" })
             }
         }
-        report(outcome, action: "restored", text: "restored \(outcome.volumeList) on \(outcome.nodeList)")
+        let change = VolumeChange(outcome)
+        report(change, action: "restored", text: "restored \(change.volumeList) on \(change.nodeList)")
     }
 }

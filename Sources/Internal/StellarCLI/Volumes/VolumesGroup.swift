@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarClient
 
 struct VolumesGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -41,15 +42,14 @@ struct VolumeNameArgument: ParsableArguments {
     @OptionGroup var project: ProjectOption
 }
 
-/// The `--allow empty-volumes` flag of the commands that deploy an app.
-extension VolumeOutcome {
+extension VolumeChange {
     var volumeList: String { volumes.joined(separator: ", ") }
     var nodeList: String { nodes.joined(separator: ", ") }
 }
 
 extension Verb {
     /// Prints the result of a volume command, with its notes on stderr.
-    func report(_ outcome: VolumeOutcome, action: String, text: String) {
+    func report(_ outcome: VolumeChange, action: String, text: String) {
         for volume in outcome.volumes where globals.output == .json { report(volume, action) }
         if globals.output == .table { console.show(text.singleLine + "\n") }
         for note in outcome.notes { console.note(note.singleLine) }

@@ -1,7 +1,6 @@
 import ArgumentParser
-import StellarAPI
+import StellarClient
 import StellarCore
-import SwiftProtobuf
 
 struct VolumesCopy: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -26,9 +25,8 @@ struct VolumesCopy: Verb {
 
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
-        let console = console
-        let outcome = try await withClient(limit: nil) { client in
-            try await VolumeTransferPrinter.run(client.volumes.copy, name: name, to: to, console: console)
+        let outcome = try await console.showingProgress { show in
+            try await withCluster { try await $0.copyVolume(name, to: to) { await show(.transfer($0)) } }
         }
         report(outcome, action: "copied", text: "copied \(outcome.volumeList) to \(outcome.nodeList)")
     }
@@ -67,15 +65,10 @@ struct VolumesMove: Verb {
 
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
-        let console = console
-        let outcome = try await withClient(limit: nil) { client in
-            try await VolumeTransferPrinter.run(
-                client.volumes.move,
-                name: name,
-                to: to,
-                isConfirmed: yes,
-                console: console
-            )
+        let outcome = try await console.showingProgress { show in
+            try await withCluster {
+                try await $0.moveVolume(name, to: to, acceptingRisks: yes) { await show(.transfer($0)) }
+            }
         }
         report(outcome, action: "moved", text: "moved \(outcome.volumeList) to \(outcome.nodeList)")
     }
@@ -83,8 +76,6 @@ struct VolumesMove: Verb {
 
 /// Prints a line for each step of a copy or move. On a terminal, it also shows the number of bytes sent so far.
 struct VolumeTransferPrinter {
-    typealias Call = (VolumeCopyRequest, (VolumeCopyResponse) async throws -> Void) async throws -> Void
-
     private let console: Console
     /// The step and volume of the last line.
     private var current: [String] = []
@@ -93,45 +84,20 @@ struct VolumeTransferPrinter {
 
     init(console: Console) { self.console = console }
 
-    /// Runs a copy or move, and waits for it to finish.
-    static func run(
-        _ call: Call,
-        name: String,
-        to node: String?,
-        isConfirmed: Bool = false,
-        console: Console
-    ) async throws -> VolumeOutcome {
-        var request = VolumeCopyRequest()
-        request.name = name
-        request.node = node ?? ""
-        request.confirmed = isConfirmed
-        var printer = Self(console: console)
-        defer { printer.eraseCount() }
-        var outcome: VolumeOutcome?
-        try await call(request) { response in
-            guard !response.hasOutcome else { return outcome = response.outcome }
-            printer.print(response.step, of: response.volume, bytes: response.bytes)
-        }
-        guard let outcome else {
-            throw Failure("the daemon did not report a result (see: \(Remedy("volumes", "list", name)))")
-        }
-        return outcome
-    }
-
-    mutating func print(_ step: String, of volume: String, bytes: UInt64) {
+    mutating func print(_ transfer: VolumeTransfer) {
         eraseCount()
-        let size = HumanSize.format(bytes)
+        let (step, volume) = (transfer.step.rawValue, transfer.volume ?? "")
+        let size = HumanSize.format(transfer.sentBytes)
         if current != [step, volume] {
             current = [step, volume]
             let line =
-                switch VolumeStep(rawValue: step) {
+                switch transfer.step {
                 case .pulling: "pulling images"
                 case .copying: "\(volume): copying"
                 case .stopping: "stopping replicas"
                 case .finishing: "\(volume): sending the last changes"
                 case .copied: "\(volume): copied \(size)"
                 case .starting: "starting replicas"
-                case nil: step
                 }
             console.note(line.singleLine)
         } else if console.terminalSize() != nil {

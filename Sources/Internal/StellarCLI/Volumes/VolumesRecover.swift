@@ -1,7 +1,6 @@
 import ArgumentParser
-import StellarAPI
+import StellarClient
 import StellarCompose
-import SwiftProtobuf
 
 /// The `--yes` flag of the commands that replace a primary.
 struct DataLossOption: ParsableArguments {
@@ -40,8 +39,7 @@ struct VolumesPromote: Verb {
 
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
-        let request = VolumeReplaceRequest(name, on: node, loss)
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.promote(request) }
+        let outcome = try await withCluster { try await $0.promoteVolume(name, on: node, acceptingDataLoss: loss.yes) }
         report(outcome, action: "promoted", text: "promoted \(outcome.volumeList) on \(outcome.nodeList)")
     }
 }
@@ -76,8 +74,7 @@ struct VolumesReset: Verb {
 
     func run() async throws {
         let name = try await resolver(argument.project).volume(argument.name, for: .change)
-        let request = VolumeReplaceRequest(name, on: node, loss)
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.reset(request) }
+        let outcome = try await withCluster { try await $0.resetVolume(name, on: node, acceptingDataLoss: loss.yes) }
         report(outcome, action: "reset", text: "reset \(outcome.volumeList) on \(outcome.nodeList)")
     }
 }
@@ -117,26 +114,14 @@ struct VolumesUndelete: Verb {
         let volume =
             argument.volume == resolver.project.app
             ? argument.volume : try await resolver.volume(argument.volume, for: .change)
-        let request = VolumeUndeleteRequest.with {
-            $0.name = volume
-            $0.item = item ?? ""
-            $0.confirmed = loss.yes
+        let outcome = try await withCluster {
+            try await $0.undeleteVolume(volume, item: item, acceptingDataLoss: loss.yes)
         }
-        let outcome = try await withClient(limit: nil) { try await $0.volumes.undelete(request) }
         report(
             outcome,
             action: "undeleted",
             text: "undeleted \(outcome.volumes.isEmpty ? "no volumes" : outcome.volumeList)"
                 + (outcome.volumes.count == 1 ? " on \(outcome.nodeList)" : "")
         )
-    }
-}
-
-extension VolumeReplaceRequest {
-    fileprivate init(_ name: String, on node: String?, _ loss: DataLossOption) {
-        self.init()
-        self.name = name
-        self.node = node ?? ""
-        confirmed = loss.yes
     }
 }

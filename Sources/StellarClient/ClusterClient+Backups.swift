@@ -1,0 +1,208 @@
+package import StellarAPI
+import StellarCore
+public import StellarPlatform
+import SwiftProtobuf
+
+/// The progress of a backup, a restore or a verification.
+public enum BackupProgress: Sendable, Hashable {
+    /// What is happening now, such as `Backing up volume shop.db`.
+    case step(String)
+    /// How much of the current step is done. The total is nil if it is not known.
+    case transfer(completedBytes: UInt64, totalBytes: UInt64?)
+    /// A sentence that the user should see even if progress is hidden.
+    case warning(String)
+
+    /// The events in a message of the API, given the step of the one before it.
+    package static func all(in event: BackupEvent, after step: inout String) -> [Self] {
+        var events: [Self] = []
+        if event.step != step, !event.step.isEmpty { events.append(.step(event.step)) }
+        step = event.step
+        if !event.warning.isEmpty { events.append(.warning(event.warning)) }
+        if event.bytes > 0 { events.append(.transfer(completedBytes: event.bytes, totalBytes: event.total.unlessZero)) }
+        return events
+    }
+}
+
+/// The choices for a restore.
+public struct RestoreOptions: Sendable, Hashable {
+    /// The backup to restore from.
+    public enum Source: Sendable, Hashable {
+        /// The latest one that has the data.
+        case latest
+        /// The one with this ID, or the last one up to a date or time in UTC, such as `2027-01-31`.
+        case at(String)
+        /// The one from before the app's last restore, which undoes that restore.
+        case beforeLastRestore
+        /// The one from before the app's last deploy, as in `sctl rollback --with-data`.
+        case beforeLastDeploy
+    }
+
+    /// The backup to restore from.
+    public var source: Source
+    /// Restores a copy under this name, without host names, published ports or schedules. The original stays as it is.
+    public var newName: String?
+    /// Whether to back up the current state first, so that the restore can be undone.
+    public var backsUpFirst: Bool
+    /// Whether to delete the current data before the download, if the disk has no room for both.
+    public var mayDeleteFirst: Bool
+    /// With a volume, also goes back to the version and secrets that match its data.
+    public var includesCode: Bool
+    /// Restores only the app's pushed images, and leaves it running.
+    public var isImagesOnly: Bool
+
+    /// Creates the options. The properties describe the parameters.
+    public init(
+        source: Source = .latest,
+        newName: String? = nil,
+        backsUpFirst: Bool = true,
+        mayDeleteFirst: Bool = false,
+        includesCode: Bool = false,
+        isImagesOnly: Bool = false
+    ) {
+        self.source = source
+        self.newName = newName
+        self.backsUpFirst = backsUpFirst
+        self.mayDeleteFirst = mayDeleteFirst
+        self.includesCode = includesCode
+        self.isImagesOnly = isImagesOnly
+    }
+}
+
+/// What a restore would do, as in `sctl backups restore --dry-run`.
+public struct RestorePlan: ClusterResult {
+    /// A volume that is replaced or created.
+    public struct Volume: Sendable, Hashable {
+        /// The volume's full name.
+        public let name: String
+        /// The node that gets the data.
+        public let node: String
+        /// Where the data comes from: `files`, `dump` or `empty`.
+        public let source: String
+        /// The size of the files or the dump; nil if it is not known.
+        public let sizeBytes: UInt64?
+    }
+
+    /// The backup's ID.
+    public var backup: String { document["backup"].text }
+    /// The time that the data returns to.
+    public var time: Date { document["time"].time }
+    /// The volumes that are replaced or created.
+    public var volumes: [Volume] {
+        document["volumes"].elements.map {
+            Volume(
+                name: $0["name"].text,
+                node: $0["node"].text,
+                source: $0["source"].text,
+                sizeBytes: $0["size"].bytes?.unlessZero
+            )
+        }
+    }
+    /// The services that stop while the data is replaced.
+    public var stoppingServices: [String] { document["stopping"].strings }
+    /// The other changes, for the user.
+    public var changes: [String] { document["changes"].strings }
+    /// The differences from the backup, and the newer backups that are skipped, for the user.
+    public var warnings: [String] { document["warnings"].strings }
+    /// Whether existing data is replaced, so that the writes after ``time`` are discarded.
+    public var discardsWrites: Bool { document["discards_writes"].isTrue }
+    /// Whether the current state is backed up first.
+    public var backsUpFirst: Bool { document["backs_up_first"].isTrue }
+    /// What is replaced without a backup, and why, for the user. An undo cannot bring it back.
+    public var notBackedUp: [String] { document["not_backed_up"].strings }
+    /// Whether the current data is deleted to make room, instead of going to the trash.
+    public var deletesFirst: Bool { document["deletes_first"].isTrue }
+    /// Whether the data is from an earlier version, which ``RestoreOptions/includesCode`` would bring back.
+    public var offersCode: Bool { document["offers_code"].isTrue }
+
+    /// The result as JSON.
+    public let document: ResultDocument
+    /// Creates a result from its JSON.
+    public init(document: ResultDocument) { self.document = document }
+    /// Whether a document is of this type.
+    public static func accepts(_ document: ResultDocument) -> Bool { document.has("backup", "discards_writes") }
+}
+
+/// A restore that the cluster has checked, but that has changed nothing yet.
+public struct Restore: Sendable {
+    /// What ``run(progress:)`` will do, even if another backup finishes or the disk fills up meanwhile.
+    public let plan: RestorePlan
+    fileprivate let client: ClusterClient
+    fileprivate let request: BackupRestoreRequest
+
+    /// Replaces the data, and waits until the app works. Once the download has finished, cancelling the task does not stop it.
+    ///
+    /// - Returns: The ID of the backup that has the state before the restore; nil if none was made.
+    /// - Throws: `StellarError` if the restore has failed, or if the app does not work afterwards.
+    @discardableResult
+    public func run(progress: @escaping ClusterClient.BackupProgressHandler = { _ in }) async throws -> String? {
+        var request = request
+        request.at = plan.backup
+        request.beforeDeploy = false
+        request.discardCurrent = plan.deletesFirst
+        request.noBackup = request.noBackup || !plan.backsUpFirst && !plan.notBackedUp.isEmpty
+        return try await client.followBackup(progress) { try await $0.restore(request, $1) }.undoBackup.nonEmpty
+    }
+}
+
+extension ClusterClient {
+    /// Receives the progress of a backup or a restore, one event at a time and in order.
+    public typealias BackupProgressHandler = @Sendable (BackupProgress) async -> Void
+
+    /// Backs up an app, or with nil the whole cluster, to the location from `sctl backups setup`. Cancelling the task cancels it.
+    ///
+    /// - Throws: `StellarError` unless every part has succeeded. The other parts can still be restored.
+    @discardableResult
+    public func backUp(
+        _ app: String? = nil,
+        progress: @escaping BackupProgressHandler = { _ in }
+    ) async throws -> BackupSummary {
+        BackupSummary(
+            json: try await followBackup(progress) { try await $0.run(.with { $0.app = app ?? "" }, $1) }.backup
+        )
+    }
+
+    /// Downloads all stored backups, and throws unless their checksums are right.
+    public func verifyBackups(progress: @escaping BackupProgressHandler = { _ in }) async throws {
+        _ = try await followBackup(progress) { try await $0.verify(.init(), $1) }
+    }
+
+    /// Plans the restore of `APP` or `APP.VOLUME`. Look at its ``Restore/plan``, and then call ``Restore/run(progress:)``.
+    public func prepareRestore(of name: String, options: RestoreOptions = RestoreOptions()) async throws -> Restore {
+        var request = BackupRestoreRequest()
+        request.name = name
+        switch options.source {
+        case .latest: break
+        case .at(let backup): request.at = backup
+        case .beforeLastRestore: request.undo = true
+        case .beforeLastDeploy: request.beforeDeploy = true
+        }
+        // An empty text would select the latest backup, or restore in place.
+        guard options.source != .at(""), options.newName != "" else {
+            throw StellarError(.invalidArgument, "the backup and the new name of a restore cannot be empty")
+        }
+        request.newName = options.newName ?? ""
+        request.noBackup = !options.backsUpFirst
+        request.discardCurrent = options.mayDeleteFirst
+        request.withCode = options.includesCode
+        request.images = options.isImagesOnly
+        let plan = try await followBackup({ _ in }, { try await $0.planRestore(request, $1) }).plan
+        return Restore(plan: RestorePlan(json: plan), client: self, request: request)
+    }
+
+    /// Returns the results that the events of a call have reported.
+    fileprivate func followBackup(
+        _ progress: @escaping BackupProgressHandler,
+        _ body: (APIClient.Backups, (BackupEvent) async -> Void) async throws -> Void
+    ) async throws -> BackupEvent {
+        var (results, step) = (BackupEvent(), "")
+        try await call { api in
+            try await body(api.backups) { message in
+                if message.hasBackup { results.backup = message.backup }
+                if message.hasPlan { results.plan = message.plan }
+                if !message.undoBackup.isEmpty { results.undoBackup = message.undoBackup }
+                for event in BackupProgress.all(in: message, after: &step) { await progress(event) }
+            }
+        }
+        return results
+    }
+}
