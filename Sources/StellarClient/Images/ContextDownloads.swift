@@ -3,6 +3,9 @@ import StellarCore
 
 /// Downloads remote build contexts, so that builders get only local directories that have been checked.
 struct ContextDownloads {
+    /// Creates the directory `$0`, and defines `run`, which passes on the signal that cancels a download.
+    private static let prelude = #"umask 022; mkdir "$0"; run() { "$@" & trap "kill $!; exit 1" INT TERM; wait $!; }; "#
+
     /// Checks out the reference `$2` of the repository `$1` in `$0`, and keeps `.git` only if `$3` is `true`.
     ///
     /// Submodules must not name local repositories, and a relative `core.hooksPath` of the user would run the repository's files.
@@ -10,7 +13,7 @@ struct ContextDownloads {
     private static let gitScript = #"""
         unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE GIT_OBJECT_DIRECTORY GIT_COMMON_DIR GIT_QUARANTINE_PATH
         export GIT_ALLOW_PROTOCOL=http:https:git:ssh
-        git() { command git -C "$0" -c core.hooksPath=/dev/null -c core.fsmonitor= "$@"; }
+        git() { run env git -C "$0" -c core.hooksPath=/dev/null -c core.fsmonitor= "$@"; }
         git init -q
         git remote add -- origin "$1"
         commit=FETCH_HEAD
@@ -29,7 +32,7 @@ struct ContextDownloads {
 
     /// Downloads the tar archive or Dockerfile `$1` to `$0`.
     private static let archiveScript = #"""
-        curl -fsSL --globoff --proto =http,https --max-filesize \#(maximumArchiveSize) -o "$0.download" --url "$1"
+        run curl -fsSL --globoff --proto =http,https --max-filesize \#(maximumArchiveSize) -o "$0.download" --url "$1"
         set -- "$0.download"
         [ -n "$(tar -tf "$1" 2> /dev/null | head -n 1)" ] || exec mv "$1" "$0/Dockerfile"
         \#(ScratchDirectory.unpackScript)
@@ -85,7 +88,7 @@ struct ContextDownloads {
             // The URL may contain a password.
             await progress(.message("Downloading a build context of \(build.service)"))
             let (program, script) = remote.gitReference == nil ? ("curl", Self.archiveScript) : ("git", Self.gitScript)
-            let words = ["/bin/sh", "-ec", #"umask 022; mkdir "$0"; "# + script, directory] + arguments
+            let words = ["/bin/sh", "-ec", Self.prelude + script, directory] + arguments
             guard try await LocalProgram.run(words) else {
                 let advice =
                     LocalProgram.isInstalled(program)

@@ -44,8 +44,12 @@ extension ImageTool {
         }
         if let archive { return (id, archive) }
         if let details = try await inspect(id) { return (id, try await export(id, details, over: versions())) }
-        // For a builder in a container, Docker's containerd image store uses another ID than buildx.
-        return (name, try await export(name, inspect(name), over: versions()))
+        // A builder in a container reports the digest of the configuration, by which the containerd image store finds nothing.
+        if let details = try await inspect(name), let stored = details["Id"]?.scalar {
+            let archive = try await export(stored, details, over: versions())
+            if archive.contains(id) { return (stored, archive) }
+        }
+        throw StellarError(.aborted, "\(program) does not have the image that it has just built; deploy again")
     }
 
     /// Exports an image, given the result of ``inspect(_:)``, without the parts that `versions` has.

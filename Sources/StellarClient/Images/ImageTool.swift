@@ -132,13 +132,19 @@ struct ImageTool: Sendable {
             if !isDockerCLI { arguments += try await policyOptions(in: directory) }
             arguments += ["--iidfile=\(directory)/id", "--", build.context]
             let environment = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + Self.environment
-            guard try await log.run(["env"] + environment + [program] + arguments) else {
+            let isBuilt = try await withTaskCancellationHandler {
+                try await log.run(["env"] + environment + [program] + arguments)
+            } onCancel: {
+                // This process may be killed before the builder has stopped.
+                for id in service.secrets.keys { unlink("\(directory)/secret-\(id)") }
+            }
+            let written = String(decoding: (try? FileBytes.read("\(directory)/id", limit: 100)) ?? [], as: UTF8.self)
+            guard isBuilt, let id = written.split(whereSeparator: \.isWhitespace).first else {
                 let message =
                     "\(program) could not build \(service.service) from \(build.context); nothing was deployed"
                 throw BuildError(service: service.service, description: message, log: log.lines)
             }
-            let id = String(decoding: (try? FileBytes.read("\(directory)/id", limit: 100)) ?? [], as: UTF8.self)
-            return id.split(whereSeparator: \.isWhitespace).first.map(String.init) ?? tags[0]
+            return String(id)
         }
     }
 

@@ -15,7 +15,8 @@ extension ContainerRuntime {
     /// Reads a container's log from the beginning, like `docker logs`.
     ///
     /// The log is the file that was last passed to ``start(_:log:)``. It holds standard output and standard error together,
-    /// without timestamps, and includes earlier runs that used the same file.
+    /// without timestamps, and includes earlier runs that used the same file. It must not be a symbolic link, and no container
+    /// should be able to write to its directories.
     ///
     /// - Parameters:
     ///   - id: The container, which may have exited or been stopped.
@@ -70,7 +71,7 @@ private final class ContainerLogFile: Sendable {
 
     init(path: String) throws {
         // Without O_NONBLOCK, opening a named pipe would wait for a writer.
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW)
         guard descriptor >= 0 else { throw Self.failure(path, "\(Errno(rawValue: errno))") }
         self.path = path
         self.descriptor = descriptor
