@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlatform
 package import SwiftProtobuf
 
 extension ApplicationApp {
@@ -10,9 +11,12 @@ extension ApplicationApp {
 
     /// The names of the replicas that belong to jobs.
     package var jobReplicas: Set<String> {
-        let spec = definition.decodedSpec
+        // Decoding every spec would be most of the time of a long listing.
+        let mayBeJob = { (spec: String) in strstr(spec, #""job""#) != nil }
+        let spec = mayBeJob(definition.spec) ? definition.decodedSpec : nil
         let jobs = services.filter { replica in
-            (ContainerID(replica.name).flatMap { spec?.service(named: $0.service) } ?? replica.decodedSpec)?.job != nil
+            let defined = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) }
+            return (defined ?? (mayBeJob(replica.spec) ? replica.decodedSpec : nil))?.job != nil
         }
         return Set(jobs.map(\.name))
     }
