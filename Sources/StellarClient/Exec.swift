@@ -1,6 +1,6 @@
 import StellarAPI
 import StellarCore
-import StellarPlatform
+public import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
@@ -76,7 +76,7 @@ public enum ExecEvent: Sendable {
 }
 
 /// The container could not start a command's executable.
-public struct ExecError: Error, Hashable, CustomStringConvertible {
+public struct ExecError: LocalizedError, Hashable, CustomStringConvertible {
     /// The exit status that a shell would have: 127 if the executable was not found, and otherwise 126.
     public let status: Int
     /// The container runtime's message.
@@ -88,6 +88,8 @@ public struct ExecError: Error, Hashable, CustomStringConvertible {
         status = ["not found", "no such file"].contains { error.message.contains($0) } ? 127 : 126  // why: runc's text
         description = error.message
     }
+    /// The same text as ``description``.
+    public var errorDescription: String? { description }
 }
 
 /// A running command. Use it from another task than the one that receives its output, or both sides can block.

@@ -105,7 +105,7 @@ public protocol DeployPrompts: Sendable {
 }
 
 /// A choice that a deploy leaves to the user. A mount is named by its path in the project.
-public enum DeployQuestion: Sendable, Hashable, Codable {
+public enum DeployQuestion: Sendable, Hashable {
     /// May the deploy take this risk? See ``DeployOptions/acceptedRisks``.
     case risk(DeployRisk)
     /// Are the untracked files local data? See ``DeployOptions/untracked``.
@@ -124,7 +124,7 @@ public enum DeployQuestion: Sendable, Hashable, Codable {
 }
 
 /// A deploy has changed nothing, because it has unanswered questions.
-public struct DeployRefusal: LocalizedError, Sendable, Hashable, Codable, CustomStringConvertible {
+public struct DeployRefusal: LocalizedError, Sendable, Hashable, CustomStringConvertible {
     /// All of the questions.
     public var questions: [DeployQuestion]
     /// The questions, as text.

@@ -4,7 +4,7 @@ import StellarRPC
 import SwiftProtobuf
 
 /// What depends on a node, apart from the replicas and volumes that a drain moves.
-public struct NodeRemovalPlan: Sendable, Hashable, Codable {
+public struct NodeRemovalPlan: Sendable, Hashable {
     /// The reasons not to remove the node yet, each with a remedy. They are about domains, standby copies and relays.
     public var obstacles: [String]
     /// The volumes that may need a new standby copy. The removal waits for these copies.

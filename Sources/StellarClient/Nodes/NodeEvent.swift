@@ -1,5 +1,6 @@
 import StellarAPI
 public import StellarCore
+public import StellarPlatform
 
 /// A step of a node's drain or removal.
 public enum NodeEvent: Sendable, Hashable {
@@ -14,7 +15,7 @@ public enum NodeEvent: Sendable, Hashable {
 }
 
 /// The reason why a change to nodes did not complete. The call can be repeated.
-public struct NodeError: Error, Sendable, Hashable, Codable, CustomStringConvertible {
+public struct NodeError: LocalizedError, Sendable, Hashable, CustomStringConvertible {
     /// What stopped the change.
     public enum Kind: String, Sendable, Hashable, Codable {
         /// Something has to be changed first, such as a replica that cannot move.
@@ -44,6 +45,8 @@ public struct NodeError: Error, Sendable, Hashable, Codable, CustomStringConvert
 
     /// The problems and the advice, one on each line.
     public var description: String { (problems + advice).joined(separator: "\n") }
+    /// The same text as ``description``.
+    public var errorDescription: String? { description }
 }
 
 extension [ClusterNodeOutcome] {
