@@ -77,7 +77,8 @@ extension ImageTool {
             return try await log.run([buildah.program, "pull"] + options + [image])
         }
         guard isPulled, let details = try await stored() else {
-            throw DockerfileAccess.Doubt("the image \(image) could not be pulled for \(platform)")
+            let cause = log.lines.last.map { " (\($0))" } ?? ""
+            throw DockerfileAccess.Doubt("the image \(image) could not be pulled for \(platform)\(cause)")
         }
         return details
     }
