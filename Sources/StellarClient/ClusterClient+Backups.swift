@@ -1,6 +1,7 @@
 package import StellarAPI
 import StellarCore
 public import StellarPlatform
+import StellarRPC
 import SwiftProtobuf
 
 /// The progress of a backup, a restore or a verification.
@@ -21,6 +22,17 @@ public enum BackupProgress: Sendable, Hashable {
         if event.bytes > 0 { events.append(.transfer(completedBytes: event.bytes, totalBytes: event.total.unlessZero)) }
         return events
     }
+}
+
+/// A backup lacks some of its data. What it has can be restored.
+public struct PartialBackupError: LocalizedError, Sendable, Hashable, CustomStringConvertible {
+    /// The backup. See its ``BackupSummary/missing``.
+    public let backup: BackupSummary
+    /// The reasons, for the user.
+    public let description: String
+
+    /// The same text as ``description``.
+    public var errorDescription: String? { description }
 }
 
 /// The choices for a restore.
@@ -150,15 +162,25 @@ extension ClusterClient {
 
     /// Backs up an app, or with nil the whole cluster, to the location from `sctl backups setup`. Cancelling the task cancels it.
     ///
-    /// - Throws: `StellarError` unless every part has succeeded. The other parts can still be restored.
+    /// - Throws: ``PartialBackupError`` if some parts could not be saved, and `StellarError` if no backup was made.
     @discardableResult
     public func backUp(
         _ app: String? = nil,
         progress: @escaping BackupProgressHandler = { _ in }
     ) async throws -> BackupSummary {
-        BackupSummary(
-            json: try await followBackup(progress) { try await $0.run(.with { $0.app = app ?? "" }, $1) }.backup
-        )
+        var backup = BackupInfo()
+        do {
+            _ = try await followBackup(progress) { backups, show in
+                try await backups.run(.with { $0.app = app ?? "" }) { message in
+                    if message.hasBackup { backup = message.backup }
+                    await show(message)
+                }
+            }
+        } catch  where !backup.missing.isEmpty {
+            let reasons = (error as? RPCError)?.message ?? "\(error)"
+            throw PartialBackupError(backup: BackupSummary(json: backup), description: reasons)
+        }
+        return BackupSummary(json: backup)
     }
 
     /// Downloads all stored backups, and throws unless their checksums are right.
@@ -197,7 +219,6 @@ extension ClusterClient {
         var (results, step) = (BackupEvent(), "")
         try await call { api in
             try await body(api.backups) { message in
-                if message.hasBackup { results.backup = message.backup }
                 if message.hasPlan { results.plan = message.plan }
                 if !message.undoBackup.isEmpty { results.undoBackup = message.undoBackup }
                 for event in BackupProgress.all(in: message, after: &step) { await progress(event) }

@@ -255,6 +255,7 @@ package final class BackupCoordinator: Sendable {
             return try await makeBackup(of: app, with: settings, by: requester, mayRepeat: false, report: report)
         }
         guard backup.missing.isEmpty else {
+            report(.with { $0.backup = backup.info })
             let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
             throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
         }

@@ -113,6 +113,11 @@ public struct ResultDocument: Sendable, Hashable, Codable {
     public func hash(into hasher: inout Hasher) { hasher.combine(value) }
 }
 
+extension ResultDocument: CustomStringConvertible {
+    /// The JSON, on one line.
+    public var description: String { JSONNode(json).text(indented: false) }
+}
+
 extension ResultDocument: JSONValue {
     package var json: JSONNode.Value {
         switch value {

@@ -213,5 +213,11 @@ struct ScriptingTests {
             for try await _ in client.events(onMissingNode: { #expect($0.name == missing) }) {}
             await #expect(throws: PartialResultError.self) { try await client.readLogs(ofJob: "shop.migrate") { _ in } }
         }
+
+        try await expectStatus(sctl("events only-there", on: node), 11)
+        // The app on the missing node may still be running, which must not keep the other from stopping.
+        let stopped = try await sctl("stop site shop", on: node)
+        #expect(stopped.status == 10 && stopped.errors.contains("may still be running"), "\(stopped)")
+        try await expectValue(node.run("ps", "site")) { !$0.output.contains("running") }
     }
 }

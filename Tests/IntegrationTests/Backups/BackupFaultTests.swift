@@ -79,7 +79,9 @@ struct BackupFaultTests {
         try await expectValue(dead.run("logs", "shop.db")) { !$0.errors.contains("was removed") }
         try await dead.sctl("node", "uncordon", dead.name, "--reinstate", "--yes")
         try await dead.sctl("exec", "shop.db", "--", "sh", "-c", "echo stale > /db/row")
-        try await dead.refuses("backups", "run", saying: "is partial")
+        let partial = try await dead.run("backups", "run", "-o", "json")
+        #expect(partial.status == 11 && partial.errors.contains("is partial"), "\(partial)")
+        #expect(partial.output.contains(#""status": "partial""#), "\(partial)")
         try await expectValue(node.sctl("backups", "list")) { $0.contains("abandoned") }
         for node in [node, dead] { node.kill() }
     }

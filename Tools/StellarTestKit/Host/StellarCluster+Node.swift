@@ -221,11 +221,13 @@ extension StellarCluster {
 
         /// Runs `sctl` on this node, which must succeed, and returns its standard output.
         ///
-        /// The result may be partial (exit code 11), because many tests read logs and lists while a node is down.
+        /// The result may be partial (exit code 11), because many tests read logs and lists while a node is down. For the
+        /// same reason, a removal may wait for a node (10).
         @discardableResult
         package func sctl(_ arguments: String...) async throws -> String {
             let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)
-            guard result.status == 0 || result.status == 11 else {
+            let isRemoval = !Set(arguments.prefix(2)).isDisjoint(with: ["stop", "rm", "delete"])
+            guard result.status == 0 || result.status == 11 || result.status == 10 && isRemoval else {
                 throw ChildProcess.Failure(command: ["sctl", "--addr", socket] + arguments, result: result)
             }
             return result.output

@@ -94,6 +94,31 @@ extension Verb {
     }
 }
 
+/// Stops or removes several things in turn. An unreachable node makes the command fail, but only after the rest is done.
+struct Removals {
+    private let verb: any Verb
+    private let mode: ProgressReporter.Mode
+    private var waiting: [String] = []
+
+    init(by verb: some Verb, showing mode: ProgressReporter.Mode) {
+        self.verb = verb
+        self.mode = mode
+    }
+
+    mutating func run(
+        _ command: @escaping @Sendable (@escaping ClusterClient.ProgressHandler) async throws -> DeployResult
+    ) async throws {
+        do { try await verb.follow(mode, command) } catch let failure as Failure where failure.status == .waitingForNode
+        {
+            waiting += failure.messages
+        }
+    }
+
+    func finish() throws {
+        guard waiting.isEmpty else { throw Failure(waiting, status: .waitingForNode) }
+    }
+}
+
 extension DeployResult {
     /// What a successful deploy has made available: each URL, or else the app.
     fileprivate var summary: [String] {

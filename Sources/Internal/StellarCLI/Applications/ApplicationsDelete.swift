@@ -69,8 +69,9 @@ struct ApplicationsDelete: AppVerb {
         let subjects = found.map { $0.app + ($0.data.description.isEmpty ? "" : " with \($0.data)") }
         guard !dry.dryRun else { return console.print("Would remove \(subjects.joined(separator: "; "))".singleLine) }
         try resolver.confirm("Remove", subjects, yes: yes)
+        var removals = Removals(by: self, showing: progress.progress)
         for (app, exists, _) in found {
-            if exists { try await follow(progress.progress) { try await client.delete(app, progress: $0) } }
+            if exists { try await removals.run { try await client.delete(app, progress: $0) } }
             let data = try await AppData(of: app, with: client)
             try await withClient(limit: nil) { api in
                 for volume in data.volumes { _ = try await api.volumes.delete(volume) }
@@ -85,6 +86,7 @@ struct ApplicationsDelete: AppVerb {
                 "The trash keeps its data for a day, if disk space allows. To get it back: \(Remedy("volumes", "undelete", app))"
             )
         }
+        try removals.finish()
     }
 
     func run(with client: ClusterClient) async throws {
@@ -97,14 +99,16 @@ struct ApplicationsDelete: AppVerb {
         }
         // Ask even with -p, because Compose's rm leaves running containers alone.
         if !targets.allSatisfy(names.contains) { try resolver.confirm("Remove", targets, yes: yes) }
+        var removals = Removals(by: self, showing: progress.progress)
         // An app that cannot be read must still be removable.
         for name in (try? await inStartOrder(targets).reversed()) ?? targets {
-            try await follow(progress.progress) { try await client.delete(name, progress: $0) }
+            try await removals.run { try await client.delete(name, progress: $0) }
             report(name, "deleted")
             guard !name.contains("."), let kept = try? await AppData(of: name, with: client).description.nonEmpty else {
                 continue
             }
             console.note("Kept \(kept). To remove this data too: \(Remedy("rm", "--volumes", name))".singleLine)
         }
+        try removals.finish()
     }
 }

@@ -39,18 +39,25 @@ struct ApplicationsStop: AppVerb {
         let resolver = try resolver(project)
         let targets = try await resolver.targets(names, for: .destroy)
         if names.isEmpty, !resolver.isNamed { try resolver.confirm("Stop", targets, yes: yes) }
+        var removals = Removals(by: self, showing: progress.progress)
         for name in try await inStartOrder(targets).reversed() {
             if down {
-                try await takeDown(name, mustExist: names.contains(name), with: client)
+                try await takeDown(name, mustExist: names.contains(name), with: client, &removals)
             } else {
-                try await follow(progress.progress) { try await client.stop(name, progress: $0) }
+                try await removals.run { try await client.stop(name, progress: $0) }
             }
         }
         if !down { try await reportApps(targets) }
+        try removals.finish()
     }
 
     /// Removes all containers of an app or a service. Unlike a stop, this can be repeated.
-    private func takeDown(_ name: String, mustExist: Bool, with client: ClusterClient) async throws {
+    private func takeDown(
+        _ name: String,
+        mustExist: Bool,
+        with client: ClusterClient,
+        _ removals: inout Removals
+    ) async throws {
         guard let selection = Selection(name), selection.replica == nil else {
             throw ValidationError("\(quoted(name)) is not the name of an app or a service")
         }
@@ -65,10 +72,10 @@ struct ApplicationsStop: AppVerb {
             return console.note("\(name) is not deployed")
         }
         if services.contains(where: { !$0.isGlobal && $0.replicas > 0 }) {
-            try await follow(progress.progress) { try await client.stop(name, progress: $0) }
+            try await removals.run { try await client.stop(name, progress: $0) }
         }
         for service in services where service.isGlobal {
-            try await follow(progress.progress) {
+            try await removals.run {
                 try await client.delete("\(selection.app).\(service.name)", progress: $0)
             }
         }

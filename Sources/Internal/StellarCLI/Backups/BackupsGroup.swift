@@ -87,7 +87,7 @@ struct BackupsRun: Verb {
         abstract: "Make a backup now.",
         usage: "sctl [global options] backups run [<app>]",
         discussion: """
-            Exits with 0 only if every part succeeded. Otherwise the backup is partial, and the data that it has \
+            Exits with 0 only if every part succeeded. A partial backup exits with 11, and the data that it has \
             can still be restored. Ctrl-C cancels the backup.
             """
     )
@@ -98,11 +98,16 @@ struct BackupsRun: Verb {
 
     func run() async throws {
         let app = try await resolver(project).filter(app, for: .app).map(ApplicationName.app(of:))
-        let backup = try await console.showingBackup { show in
-            try await withCluster { try await $0.backUp(app, progress: show) }
-        }
-        render(backup.document) {
-            "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.sizeBytes))).\n"
+        do {
+            let backup = try await console.showingBackup { show in
+                try await withCluster { try await $0.backUp(app, progress: show) }
+            }
+            render(backup.document) {
+                "Backup \(backup.id.singleLine) is complete (\(HumanSize.format(backup.sizeBytes))).\n"
+            }
+        } catch let error as PartialBackupError {
+            render(error.backup.document) { "" }
+            throw Failure(error.description.singleLine, status: .partial)
         }
     }
 }

@@ -41,7 +41,12 @@ extension Verb {
         }
         let name = options.newName ?? name
         let subject = options.isImagesOnly ? "the images of \(name)" : name
-        report(name, "restored", "Restored \(subject) from backup \(plan.backup) of \(plan.timeText).".singleLine)
+        let details: KeyValuePairs<String, any JSONValue> = [
+            "backup": plan.backup, "undo_backup": undoBackup, "warnings": plan.warnings,
+        ]
+        render(Outcome(name: name, action: "restored").adding(details)) {
+            "Restored \(subject) from backup \(plan.backup) of \(plan.timeText).".singleLine + "\n"
+        }
         guard let undoBackup else { return }
         let command = Remedy("backups", "restore", name.prefix { $0 != "." }, "--at", undoBackup)
         console.note("To go back to the state before this restore: \(command)".singleLine)

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarClient
 import StellarCore
 import StellarPlatform
+import StellarRPC
 import SwiftProtobuf
 
 struct Events: AppVerb {
@@ -68,10 +69,16 @@ struct Events: AppVerb {
             limit = nil
         }
         var gaps = LogGaps(globals, isFollowing: wanted.follow)
-        try await client.readEvents(try wanted.query(names)) { batch in
-            gaps.add(from: batch)
-            if batch.isCaughtUp { showPast() }
-            if limit == nil { show(batch.records) } else { past += batch.records }
+        do {
+            try await client.readEvents(try wanted.query(names)) { batch in
+                gaps.add(from: batch)
+                if batch.isCaughtUp { showPast() }
+                if limit == nil { show(batch.records) } else { past += batch.records }
+            }
+        } catch  where error.rpcCode == .notFound {
+            // The name may exist on a missing node.
+            try gaps.finish()
+            throw error
         }
         showPast()
         try gaps.finish()

@@ -17,8 +17,8 @@ import SwiftProtobuf
 package struct VolumeOperations: Sendable {
     /// Measuring millions of files on a slow disk takes minutes.
     private static let measuringLimit = Duration.seconds(300)
-    /// Nodes answer a request for estimates after a second.
-    private static let estimatingLimit = Duration.seconds(2)
+    /// Nodes answer a request for estimates after a second. One that is merely busy must not count as missing.
+    private static let estimatingLimit = Duration.seconds(5)
 
     package var cluster: ClusterOperations
     package var host: HostVolumes
@@ -57,7 +57,7 @@ package struct VolumeOperations: Sendable {
             try await $0.volumeSizes(query).sizes
         }
         for result in results { response.add(result.value ?? [:], of: result.node.id) }
-        if request.measure { response.missing = (response.missing + results.missing()).merged }
+        response.missing = (response.missing + results.missing()).merged
         return response
     }
 
