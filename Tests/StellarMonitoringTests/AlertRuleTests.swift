@@ -110,6 +110,13 @@ extension ClusterSnapshot {
         #expect(cluster.lines.isEmpty)
         cluster.now += 120
         #expect(cluster.lines == ["warning job_missed/shop.weekly"])
+        cluster.jobs[1].runs[0].state = "running"
+        cluster.jobs[1].runs[0].node = cluster.nodes[1].name
+        #expect(cluster.lines.isEmpty)
+        cluster.nodes[1].isUp = false
+        #expect(cluster.lines.contains("warning job_missed/shop.weekly"))
+        cluster.nodes[1].isUp = true
+        cluster.jobs[1].runs[0].state = "succeeded"
         cluster.jobs[1].stopped = true
         #expect(cluster.lines.isEmpty)
     }

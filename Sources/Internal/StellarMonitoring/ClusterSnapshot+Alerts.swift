@@ -263,7 +263,10 @@ extension ClusterSnapshot {
             return Alert(kind: kind, subject: job.name, severity: .warning, summary: summary, hint: hint, app: app)
         }
         guard !job.stopped else { return nil }
-        let isRunning = job.runs.first?.state == JobRun.State.running.rawValue
+        // The last report of a node that died during a run says so forever.
+        let isRunning = job.runs.prefix(1).contains { run in
+            run.state == JobRun.State.running.rawValue && nodes.contains { $0.name == run.node && $0.isUp }
+        }
         if job.hasNextRun, job.nextRun.seconds < now - Self.scheduleTolerance, !isRunning {
             return alert(
                 Alert.jobMissed,
