@@ -86,7 +86,7 @@ struct AppsOnNodesTests {
             third.kill()
             try await second.sees([(third, "dead")])
             let delete = try await second.run("apps", "delete", "demo")
-            #expect(delete.status == 0 && delete.output == "demo deleted\n", "\(delete)")
+            #expect(delete.status == 10 && delete.output == "demo deleted\n", "\(delete)")
             #expect(delete.errors.contains(third.name), "\(delete)")
             try await third.start()
             try await eventually("nothing is left on it", every: .milliseconds(200)) {
