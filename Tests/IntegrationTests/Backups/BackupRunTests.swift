@@ -60,7 +60,7 @@ struct BackupRunTests {
                 try await front.sctl("cluster", "nodes").contains("dead")
             }
             let partial = try await front.run("backups", "run")
-            #expect(partial.status == 5 && partial.errors.contains("cannot back up volume far."), "\(partial)")
+            #expect(partial.status == 11 && partial.errors.contains("cannot back up volume far."), "\(partial)")
             let list = try await front.sctl("backups", "list")
             #expect(list.contains(/complete .* far, near *\n(.*\n){5}.* partial [^,]* near *\n/), "\(list)")
             #expect(list.contains(/near.data +volume +6 B/) && list.contains("lacks volume far.data."), "\(list)")
