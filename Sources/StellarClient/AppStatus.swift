@@ -143,7 +143,7 @@ public struct AppRevision: ClusterResult {
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("version", "created_at") }
 }
 
-/// What a running replica uses, as in `sctl top`.
+/// A running replica's resource usage, as in `sctl top`.
 ///
 /// Subtract two measurements of a counter to get a rate. A restart resets the counters.
 public struct ReplicaResourceUsage: ClusterResult {

@@ -6,7 +6,7 @@ import SwiftProtobuf
 
 /// The progress of a backup, a restore or a verification.
 public enum BackupProgress: Sendable, Hashable {
-    /// What is happening now, such as `Backing up volume shop.db`.
+    /// The current step, such as `Backing up volume shop.db`.
     case step(String)
     /// How much of the current step is done. The total is nil if it is not known.
     case transfer(completedBytes: UInt64, totalBytes: UInt64?)
@@ -80,7 +80,7 @@ public struct RestoreOptions: Sendable, Hashable {
     }
 }
 
-/// What a restore would do, as in `sctl backups restore --dry-run`.
+/// The plan of a restore, as in `sctl backups restore --dry-run`.
 public struct RestorePlan: ClusterResult {
     /// A volume that is replaced or created.
     public struct Volume: Sendable, Hashable {

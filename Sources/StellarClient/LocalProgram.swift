@@ -27,7 +27,7 @@ package enum LocalProgram {
         return LayerRsync.canSend(versionText: String(decoding: output, as: UTF8.self))
     }
 
-    /// Where a program's standard output or standard error goes.
+    /// The destination of a program's standard output or standard error.
     enum Destination {
         case discarded
         /// This process's standard error, because its standard output is for results.

@@ -2,7 +2,7 @@ package import StellarAPI
 import StellarCore
 import SwiftProtobuf
 
-/// What a change of a node's labels would do.
+/// The effects of changing a node's labels.
 public struct LabelPlan: Sendable, Hashable {
     /// The ports that become public or close, and the global replicas that are removed, for the user.
     public let messages: [String]

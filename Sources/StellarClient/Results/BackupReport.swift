@@ -32,7 +32,7 @@ public struct BackupReport: ClusterResult {
     public var location: String { document["location"].text }
     /// The schedule in cron syntax, in UTC.
     public var schedule: String { document["schedule"].text }
-    /// What backups do not cover, and why the last one failed, for the user.
+    /// Messages about data that is not backed up, and about the last failure.
     public var warnings: [String] { document["warnings"].strings }
 
     /// The result as JSON.
@@ -82,7 +82,7 @@ public struct BackupSummary: ClusterResult {
     public var id: String { document["id"].text }
     /// When it started.
     public var time: Date { document["time"].time }
-    /// What it covers.
+    /// Whether the backup is complete, partial or of one app.
     public var status: Status { document["status"].word() ?? .partial }
     /// The apps that can be restored from it.
     public var apps: [String] { document["apps"].strings }

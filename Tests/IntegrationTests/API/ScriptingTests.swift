@@ -4,7 +4,7 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-/// What a script or a program can rely on: one JSON format, the same rules in all listings, and marked partial results.
+/// Checks that JSON has one format, that all listings follow the same rules, and that partial results are marked.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct ScriptingTests {
     private typealias Node = StellarCluster.Node
