@@ -34,7 +34,7 @@ export function appPage(name) {
   const app = state.apps.find(app => app.name === name);
   if (!app) return pageHeader('App not found', `The cluster has no app named ${name}.`);
   const canRead = can('view', name);
-  const versions = (canRead && load(path`/v1/apps/${name}/history`, { seconds: 30, live: true }).value) || [];
+  const versions = (canRead && load(path`/v1/apps/${name}/history`, { seconds: 30, live: true }).value?.items) || [];
   const alerts = state.alerts.filter(alert => alert.app === name && alert.severity !== 'info');
   return [
     pageHeader([name, status(appStatus(app))], h('span.urls', urls(app)), canRead && logsLink(name), replicasOf(app).length > 0 && restart(name)),

@@ -4,7 +4,6 @@ public import StellarCore
 import StellarPlatform
 import StellarRPC
 import SwiftProtobuf
-import Synchronization
 
 extension ClusterClient {
     /// Receives the progress of a change, one event at a time and in order.
@@ -173,7 +172,7 @@ extension ClusterClient {
     /// - Throws: ``DeployError`` with the outcome `waitingForNode` if a replica may still run on an unreachable node.
     @discardableResult
     public func stop(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
-        try await followRemoval(progress) { try await $0.application.stop(name, progress: $1) }
+        try await follow(progress) { try await $0.application.stop(name, progress: $1) }
     }
 
     /// Starts a stopped `APP` or `APP.SERVICE`, and waits until it is ready.
@@ -187,7 +186,7 @@ extension ClusterClient {
     /// - Throws: ``DeployError`` with the outcome `waitingForNode` if a replica may still run on an unreachable node.
     @discardableResult
     public func delete(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
-        try await followRemoval(progress) { try await $0.application.delete(name, progress: $1) }
+        try await follow(progress) { try await $0.application.delete(name, progress: $1) }
     }
 
     /// Sets a secret, and waits for the rolling update of the services that use it. The app need not exist yet.
@@ -220,32 +219,6 @@ extension ClusterClient {
         request.generate = true
         request.replace = replacing
         return try await follow(progress) { try await $0.secrets.set(request, $1) }
-    }
-
-    /// Follows a change whose caller relies on the replicas being gone. The cluster does not wait for an unreachable node.
-    private func followRemoval(
-        _ progress: @escaping ProgressHandler,
-        _ change: (APIClient, APIClient.Application.Progress) async throws -> Void
-    ) async throws -> DeployResult {
-        let remaining = Mutex<[ContainerID: DeployError.Failure]>([:])
-        let track: ProgressHandler = { event in
-            if case .status(let status) = event, let id = status.replica {
-                let reason = status.state == .deleting ? status.reason : nil
-                remaining.withLock { $0[id] = reason.map { .init(name: "\(id)", node: status.node, reason: $0) } }
-            }
-            await progress(event)
-        }
-        let result = try await follow(track, change)
-        guard let failures = remaining.withLock({ $0.sorted { $0.key < $1.key }.map(\.value) }).nonEmpty else {
-            return result
-        }
-        let problems = failures.prefix(10).map { "\($0.name) may still be running. It \($0.reason)" }
-        throw DeployError(
-            outcome: .waitingForNode,
-            failures: Array(failures.prefix(100)),
-            result: result,
-            cause: StellarError(.unavailable, problems: problems)
-        )
     }
 
     func follow(

@@ -16,8 +16,8 @@ extension ClusterClient {
     }
 
     /// Returns the secrets of `APP` or `APP.SERVICE`, or with nil, of all apps. Nothing returns their values.
-    public func secrets(of name: String? = nil) async throws -> [SecretSummary] {
-        try await listSecrets(name.map { [$0] } ?? []).map { SecretSummary(json: $0) }
+    public func secrets(of name: String? = nil) async throws -> Listing<SecretSummary> {
+        Listing(json: try await listSecrets(name.map { [$0] } ?? []))
     }
 
     /// Returns an entry for each volume on each node that has, or should have, its data.
@@ -27,7 +27,7 @@ extension ClusterClient {
     ///   - measuring: Whether to wait for the current size of each volume, which can take minutes.
     public func volumes(of name: String? = nil, measuring: Bool = false) async throws -> Listing<VolumeSummary> {
         let response = try await listVolumes(name.map { [$0] } ?? [], .with { $0.measure = measuring })
-        return Listing(json: Gathered(response.volumes, missing: response.missing))
+        return Listing(json: response.gathered)
     }
 
     /// Like ``volumes(of:measuring:)``, for the data in the nodes' trash. The newest comes first.
@@ -36,13 +36,13 @@ extension ClusterClient {
         request.trash = true
         request.measure = measuring
         let response = try await listVolumes(name.map { [$0] } ?? [], request)
-        return Listing(json: Gathered(response.trash, missing: response.missing))
+        return Listing(json: response.gatheredTrash)
     }
 
     /// Returns the images on all nodes.
     public func images() async throws -> Listing<ImageSummary> {
         let response = try await query { try await $0.images.list() }
-        return Listing(json: Gathered(response.images, missing: response.missing))
+        return Listing(json: response.gathered)
     }
 
     /// Reads the list of backups from their storage. This needs the admin role, and has no timeout.
@@ -89,18 +89,27 @@ extension ClusterClient {
 
     package func listJobs(_ names: [String]) async throws -> Gathered<JobsJob> {
         try await list(names, id: \.name) { api, name in
-            let response = try await api.jobs.list(.with { $0.name = name ?? "" })
-            return Gathered(response.jobs, missing: response.missing)
+            try await api.jobs.list(.with { $0.name = name ?? "" }).gathered
         }
     }
 
-    package func listSecrets(_ names: [String]) async throws -> [SecretsSecret] {
+    package func listSecrets(_ names: [String]) async throws -> Gathered<SecretsSecret> {
         try await list(names, id: \.name) { api, name in
             let selection = name.flatMap { Selection($0) }
-            let secrets = try await api.secrets.list(.with { $0.name = selection?.app ?? name ?? "" }).secrets
-            guard let service = selection?.service else { return Gathered(secrets) }
-            return Gathered(secrets.filter { $0.name == name || $0.services.contains(service) })
-        }.items
+            if let name, selection?.replica != nil { try await requireExisting(name) }
+            var response = try await api.secrets.list(.with { $0.name = selection?.app ?? name ?? "" })
+            if let service = selection?.service {
+                response.secrets.removeAll { $0.name != name && !$0.services.contains(service) }
+            }
+            return Gathered(response.secrets, missing: response.missing)
+        }
+    }
+
+    /// - Parameter name: An app, or one of its services or replicas.
+    package func listVersions(of name: String) async throws -> Gathered<ApplicationVersion> {
+        let app = Selection(name)?.app
+        if app != name { try await requireExisting(name) }
+        return try await query { try await $0.application.history(.with { $0.name = app ?? name }).gathered }
     }
 
     /// - Parameter options: The request, without its names.
@@ -113,6 +122,11 @@ extension ClusterClient {
         }
         try names.forEach(Self.checkSyntax)
         let response = try await fetch(names, options)
+        // The daemon lists a service's volumes for any of its replicas, and a volume's name can end with a number too.
+        for name in names where Selection(name)?.replica != nil {
+            let ids = response.volumes.map(\.id) + response.trash.map(\.volume)
+            if !ids.isEmpty, !ids.contains(name) { try await requireExisting(name) }
+        }
         guard names.count > 1 || response.volumes.isEmpty && response.trash.isEmpty else { return response }
         // Only the daemon knows which volumes a name selects. The volumes and the trash of a deleted app still exist.
         for name in names {
@@ -138,7 +152,7 @@ extension ClusterClient {
         throw StellarError(.notFound, "\(name) not found (see: \(Remedy("ls")))")
     }
 
-    private static func checkSyntax(of name: String) throws {
+    static func checkSyntax(of name: String) throws {
         guard Selection(name) == nil, VolumeID(name) == nil else { return }
         throw StellarError(
             .invalidArgument,

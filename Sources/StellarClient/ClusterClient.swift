@@ -101,9 +101,9 @@ public struct ClusterClient: Sendable {
     /// Connects now instead of at the first call. With an `ssh://` address, `ssh` may ask for a password.
     public func connect() async throws { try await call { _ in } }
 
-    /// Returns all apps, sorted by name.
-    public func apps() async throws -> [AppStatus] {
-        try await query { try await $0.application.list() }.map { AppStatus(json: $0) }
+    /// Returns all apps, sorted by name. The list is partial if the connected node cannot reach most of the cluster.
+    public func apps() async throws -> Listing<AppStatus> {
+        Listing(json: try await query { try await $0.application.list(.init()).gathered })
     }
 
     /// Returns the status of one app.
@@ -143,7 +143,8 @@ public struct ClusterClient: Sendable {
 
     /// Returns the lines with which `sctl why` explains the state of `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`.
     public func explain(_ name: String, verbose: Bool = false) async throws -> [String] {
-        try await query { try await $0.application.why(.with { ($0.name, $0.verbose) = (name, verbose) }) }.lines
+        try Self.checkSyntax(of: name)
+        return try await query { try await $0.application.why(.with { ($0.name, $0.verbose) = (name, verbose) }) }.lines
     }
 
     /// Returns the current definition of an app, which you can change and deploy again.
@@ -165,8 +166,10 @@ public struct ClusterClient: Sendable {
     }
 
     /// Returns the versions of an app that the cluster keeps, newest first.
-    public func history(of app: String) async throws -> [AppRevision] {
-        try await query { try await $0.application.history(app) }.map { AppRevision(json: $0) }
+    ///
+    /// The list is partial if a node that runs the app is unreachable, or if most of the cluster is.
+    public func history(of app: String) async throws -> Listing<AppRevision> {
+        Listing(json: try await listVersions(of: app))
     }
 
     /// Makes calls that change nothing, and so can be repeated on another node.

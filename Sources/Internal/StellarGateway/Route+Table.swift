@@ -19,7 +19,7 @@ extension Route {
         .json("GET", "/v1/apps/{name}/history", summary: "Lists an app's versions, newest first.") { call in
             let request = ApplicationHistoryRequest.with { $0.name = call["name"] }
             return try await call.call(Methods.Application.history, request, returning: ApplicationHistoryResponse.self)
-                .versions
+                .gathered
         },
         .json("GET", "/v1/apps/{name}/why", summary: "Explains the state of an app, service or replica.") { call in
             let request = ApplicationWhyRequest.with {
@@ -286,23 +286,20 @@ extension RouteCall {
         return try await app(named: String(self["name"].prefix { $0 != "." }))
     }
 
-    func apps() async throws -> [ApplicationApp] {
-        try await call(Methods.Application.list, returning: ApplicationListResponse.self).applications
+    func apps() async throws -> Gathered<ApplicationApp> {
+        try await call(Methods.Application.list, returning: ApplicationListResponse.self).gathered
     }
 
     func jobs() async throws -> Gathered<JobsJob> {
-        let response = try await call(Methods.Jobs.list, returning: JobsListResponse.self)
-        return Gathered(response.jobs, missing: response.missing)
+        try await call(Methods.Jobs.list, returning: JobsListResponse.self).gathered
     }
 
     func volumes() async throws -> Gathered<VolumeVolume> {
-        let response = try await call(Methods.Volumes.list, returning: VolumeListResponse.self)
-        return Gathered(response.volumes, missing: response.missing)
+        try await call(Methods.Volumes.list, returning: VolumeListResponse.self).gathered
     }
 
     func images() async throws -> Gathered<ImagesImage> {
-        let response = try await call(Methods.Images.list, returning: ImagesListResponse.self)
-        return Gathered(response.images, missing: response.missing)
+        try await call(Methods.Images.list, returning: ImagesListResponse.self).gathered
     }
 
     func nodes() async throws -> [ClusterNode] {

@@ -26,7 +26,9 @@ struct Watch: Sendable {
         let watch = Watch(call: call, send: send)
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await watch.follow("nodes", .live, call.nodes) }
-            group.addTask { try await watch.follow("apps", .live) { try await call.apps().map(\.withoutLastSeen) } }
+            group.addTask {
+                try await watch.follow("apps", .live) { try await call.apps().items.map(\.withoutLastSeen) }
+            }
             group.addTask { try await watch.follow("alerts", .live) { try await call.alerts().alerts } }
             group.addTask { try await watch.follow("jobs", .live) { try await call.jobs().items } }
             group.addTask { try await watch.follow("volumes", .every(seconds: 2)) { try await call.volumes().items } }

@@ -156,11 +156,17 @@ package final class OrchestratorContext: Sendable {
     /// The warning for a command on a node that cannot reach most of the cluster; nil if it can.
     package func minorityWarning() async -> String? {
         let members = await members()
-        let reached = members.count(where: \.isAlive)
-        guard reached * 2 <= members.count else { return nil }
+        guard members.isMinority else { return nil }
         return
-            "\(node.id) can reach only \(reached) of \(members.count) nodes. The others get its changes later, "
-            + "and may have made changes of their own (see: \(Remedy("node", "list")))"
+            "\(node.id) can reach only \(members.count(where: \.isAlive)) of \(members.count) nodes. The others get its "
+            + "changes later, and may have made changes of their own (see: \(Remedy("node", "list")))"
+    }
+
+    /// The unreachable nodes whose changes this node's store probably lacks: those that run `app`, or in a minority, all.
+    package func nodesWithUnseenChanges(to app: String? = nil) async -> [NodeView] {
+        let members = await members()
+        let running = Set(app.flatMap { cache.current.apps[$0] }?.assignment.entries.map(\.node) ?? [])
+        return members.filter { !$0.isAvailable && (members.isMinority || running.contains($0.id)) }
     }
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }

@@ -49,7 +49,7 @@ struct DeployFollower<Time: Clock<Duration>> {
                     deadline = clock.now.advanced(by: patience)
                     continue
                 }
-                let history = try await client.history(of: app)
+                let history = try await client.history(of: app).knownItems
                 if let result = try outcome(of: version, given: status, history: history) { return result }
             } catch let error as DeployError where error.outcome == .waitingForNode && clock.now < deadline {
                 // The node's daemon may only be restarting.

@@ -75,7 +75,7 @@ extension ComposeProject {
         }
         let base = environment?.base(of: project) ?? project
         let plain = Name.app(forProject: base)
-        for name in try await client.apps().map(\.name)
+        for name in try await client.apps().knownItems.map(\.name)
         where name != app.name && (name == plain || name.hasPrefix("\(plain)-")) {
             guard let other = try await client.existingApp(name)?.definition.decodedSpec else { continue }
             let theirs = FileSelection(of: other)?.environment

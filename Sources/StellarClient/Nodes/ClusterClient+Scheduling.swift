@@ -28,6 +28,9 @@ extension ClusterClient {
         setting labels: [String: String] = [:],
         removing keys: [String] = []
     ) async throws -> LabelPlan {
+        guard try await query({ try await $0.cluster.nodes() }).contains(where: { $0.id == node }) else {
+            throw StellarError(.notFound, "node \(node) not found (see: \(Remedy("node", "list")))")
+        }
         let preview = try await previewPorts(
             after: .with { ($0.node, $0.labels, $0.removedKeys) = (node, labels, keys) }
         )

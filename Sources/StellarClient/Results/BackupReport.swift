@@ -52,13 +52,13 @@ public struct BackupSummary: ClusterResult {
         /// Some data could not be saved.
         case partial
         /// It has all of one app.
-        case oneApp = "one app"
+        case oneApp = "one_app"
         /// It has the data that a restore replaced.
-        case beforeRestore = "before restore"
+        case beforeRestore = "before_restore"
         /// A node made it after being replaced or removed.
         case abandoned
         /// A copy of a node's disk made it.
-        case otherMachine = "other machine"
+        case otherMachine = "other_machine"
     }
 
     /// A piece of data in a backup.

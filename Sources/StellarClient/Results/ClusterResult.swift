@@ -70,41 +70,11 @@ public struct ResultDocument: Sendable, Hashable, Codable {
         }
     }
 
-    /// Decodes any JSON value.
-    public init(from decoder: any Swift.Decoder) throws {
-        let container = try decoder.singleValueContainer()
-        if container.decodeNil() {
-            value = .null
-        } else if let text = try? container.decode(String.self) {
-            value = .string(text)
-        } else if let flag = try? container.decode(Bool.self) {
-            value = .bool(flag)
-        } else if let number = try? container.decode(Int64.self) {
-            value = .integer(number)
-        } else if let number = try? container.decode(Double.self) {
-            value = Value(number: number)
-        } else if let elements = try? container.decode([ResultDocument].self) {
-            value = .array(elements)
-        } else {
-            let members = try container.decode([String: ResultDocument].self)
-            value = .object(members)
-            order = members.keys.sorted()
-        }
-    }
+    /// Decodes any JSON value that is nested at most 64 levels deep.
+    public init(from decoder: any Swift.Decoder) throws { self.init(try CodedNode(from: decoder).node) }
 
     /// Encodes the JSON value.
-    public func encode(to encoder: any Encoder) throws {
-        var container = encoder.singleValueContainer()
-        switch value {
-        case .null: try container.encodeNil()
-        case .bool(let flag): try container.encode(flag)
-        case .integer(let number): try container.encode(number)
-        case .fraction(let number): try container.encode(number)
-        case .string(let text): try container.encode(text)
-        case .array(let elements): try container.encode(elements)
-        case .object(let members): try container.encode(members)
-        }
-    }
+    public func encode(to encoder: any Encoder) throws { try CodedNode(JSONNode(json)).encode(to: encoder) }
 
     /// Whether the values are equal, in any order of their members.
     public static func == (left: Self, right: Self) -> Bool { left.value == right.value }

@@ -62,12 +62,12 @@ extension JSONNode {
 }
 
 /// Passes any JSON value through a coder. Objects are coded as dictionaries, so a coder's key strategy cannot rename a field.
-private struct CodedNode: Codable {
-    let node: JSONNode
+package struct CodedNode: Codable {
+    package let node: JSONNode
 
-    init(_ node: JSONNode) { self.node = node }
+    package init(_ node: JSONNode) { self.node = node }
 
-    init(from decoder: any Decoder) throws {
+    package init(from decoder: any Decoder) throws {
         guard decoder.codingPath.count <= JSONReader.maximumDepth else {
             throw decoder.corrupted("values are nested more than \(JSONReader.maximumDepth) deep")
         }
@@ -95,15 +95,15 @@ private struct CodedNode: Codable {
             ?? (try? container.decode(Double.self))?.description
     }
 
-    func encode(to encoder: any Encoder) throws {
+    package func encode(to encoder: any Encoder) throws {
         var container = encoder.singleValueContainer()
         switch node.value {
         case .null: try container.encodeNil()
         case .bool(let flag): try container.encode(flag)
         case .string(let text): try container.encode(text)
         case .number(let text):
-            // The encoder of app files writes only integers.
-            if let number = Int64(text) { try container.encode(number) } else { try container.encode(UInt64(text)) }
+            if let number = Int64(text) { return try container.encode(number) }
+            if let number = UInt64(text) { try container.encode(number) } else { try container.encode(Double(text)) }
         case .array(let elements): try container.encode(elements.map(Self.init))
         case .object(let members):
             try container.encode(Dictionary(members.map { ($0.name, Self($0.node)) }) { _, last in last })

@@ -102,7 +102,7 @@ struct ClientExampleProgramTests {
         await #expect(throws: StellarError.self) { try await client.readEvents(LogQuery(names: ["nope"])) { _ in } }
         try await client.generateSecret("shop.other")
         try await client.deleteSecret("shop.other")
-        try await expectEqual(client.secrets(of: "shop").map(\.name), ["shop.token"])
+        try await expectEqual(client.secrets(of: "shop").items.map(\.name), ["shop.token"])
 
         let job = #"{"name": "dump", "image": "\#(app.services[0].image)", "process": {"args": ["true"]}, "job": {}}"#
         try await client.deploy(app: AppFile.parse(#"{"name": "cron", "services": [\#(job)]}"#))
@@ -165,7 +165,7 @@ struct ClientExampleProgramTests {
                 _ = try host.file("shop/conf/kept", "changed on both sides")
                 await #expect(throws: DeployRefusal.self) { try await client.deploy(project) }
 
-                try await expectEqual(client.apps().flatMap(\.replicas).map(\.isReady), [true])
+                try await expectEqual(client.apps().items.flatMap(\.replicas).map(\.isReady), [true])
                 try await expectEqual(client.volumes().items.map(\.role), [.primary])
                 try await expectEqual(client.logs(of: "shop", last: 0, follow: true).first { _ in true }?.text, "tick")
                 let follower = Task { for try await _ in client.logs(of: "shop", follow: true) {} }

@@ -99,12 +99,12 @@ struct ScriptingTests {
 
     private func checkOneFormat(on node: Node) async throws {
         func json(_ command: String) async throws -> String { try await sctl(command, on: node).output }
-        let apps = try await decode([AppStatus].self, json("ls"))
+        let apps = try await decode(Listing<AppStatus>.self, json("ls")).items
         #expect(apps.map(\.version) == [1, 1] && apps[0].replicas.map(\.isJob) == [true, false], "\(apps)")
         try await expectValue(json("ls")) {
             $0.contains(#""ready_replicas": 1"#) && $0.contains(#""state": "completed""#)
         }
-        try await decode([AppStatus].self, get("apps", from: node))
+        try await decode(Listing<AppStatus>.self, get("apps", from: node))
         try await decode(AppStatus.self, json("apps inspect shop"))
         try await decode([AppStatus.Replica].self, json("ps"))
         try await expectEqual(decode(Listing<ReplicaResourceUsage>.self, json("top")).items.count, 2)
@@ -116,15 +116,15 @@ struct ScriptingTests {
         let line = try await decode(LogLine.self, json("logs shop.migrate"))
         #expect(line.replica.description == "shop.migrate.0" && line.run == 1 && line.text == "migrated")
         for event in try await json("events").split(separator: "\n") { try decode(ClusterEvent.self, String(event)) }
-        await #expect(throws: DecodingError.self) { try await decode([JobSummary].self, json("ls")) }
+        await #expect(throws: DecodingError.self) { try await decode(Listing<JobSummary>.self, json("ls")) }
 
         try await node.sctl("backups", "run")
         try await ClusterClient.withClient(to: .address(node.socket)) { client in
             try await expectEqual(client.jobs(), decode(Listing<JobSummary>.self, json("jobs list")))
             try await expectEqual(client.jobs(), decode(Listing<JobSummary>.self, get("jobs", from: node)))
             try await expectEqual(client.images(), decode(Listing<ImageSummary>.self, json("images list")))
-            try await expectEqual(client.secrets(), decode([SecretSummary].self, json("secrets list")))
-            try await expectEqual(client.history(of: "shop"), decode([AppRevision].self, json("history shop")))
+            try await expectEqual(client.secrets(), decode(Listing<SecretSummary>.self, json("secrets list")))
+            try await expectEqual(client.history(of: "shop"), decode(Listing<AppRevision>.self, json("history shop")))
             let report = try await client.backups()
             try await expectEqual(report, decode(BackupReport.self, json("backups list")))
             #expect(report.state == .ok && report.lastSuccessTime != nil && report.backups.map(\.status) == [.complete])
@@ -155,6 +155,12 @@ struct ScriptingTests {
                 #expect(result.status == status && result.output.isEmpty, "\(command) \(arguments): \(result)")
             }
         }
+        for command in ["history", "why", "ps", "secrets list", "volumes list", "backups list"] {
+            for (name, status) in [("shop.nope", 4), ("shop.web.7", 4), ("'Bad!'", 1), ("shop.web.0", 0)] {
+                let result = try await sctl("\(command) \(name)", on: node)
+                #expect(result.status == status, "\(command) \(name): \(result)")
+            }
+        }
         try await node.sctl("stop", "site")
         for command in Self.appListings {
             let result = try await sctl("\(command) site.web", on: node)
@@ -176,7 +182,8 @@ struct ScriptingTests {
     private func checkPartialResults(on node: Node, without missing: String) async throws {
         let commands = ["top", "events", "jobs list", "volumes list", "logs shop site", "jobs logs shop.migrate"]
         for command in commands + [
-            "images list", "images prune --dry-run", "cluster admission", "cluster quarantine list",
+            "images list", "images prune --dry-run", "cluster admission", "cluster quarantine list", "ls",
+            "history shop", "secrets list",
         ] {
             let result = try await sctl(command, on: node)
             let report = #""missing_nodes":[{"name":"\#(missing)","reason":"#
@@ -192,6 +199,7 @@ struct ScriptingTests {
         try await expectStatus(node.run("cluster", "health"), 9)
         for path in [
             "jobs", "volumes", "images", "health", "admission", "events", "apps/shop/logs", "apps/shop/metrics",
+            "apps", "apps/shop/history",
         ] {
             try await expectValue(get(path, from: node), "\(path)") {
                 $0.filter { !$0.isWhitespace }.contains(#""missing_nodes":[{"name":"\#(missing)""#)

@@ -52,7 +52,10 @@ extension StellarCluster.Node {
     func removeBlob(_ digest: String) async throws {
         _ = try await ctr("content", "rm", digest)
         try await eventually("\(digest) is gone") {
-            try await ChildProcess.run("test", ["-e", path(ofBlob: digest)]).status != 0
+            // The file stays until a garbage collection, and containerd may schedule none. This forces one.
+            _ = try await ctr("leases", "create", "--id", "collect")
+            _ = try await ctr("leases", "delete", "--sync", "collect")
+            return try await ChildProcess.run("test", ["-e", path(ofBlob: digest)]).status != 0
         }
     }
 

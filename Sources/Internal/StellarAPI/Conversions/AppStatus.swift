@@ -1,5 +1,4 @@
 package import StellarCore
-import StellarPlatform
 package import SwiftProtobuf
 
 extension ApplicationApp {
@@ -9,26 +8,12 @@ extension ApplicationApp {
         return services.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
     }
 
-    /// The names of the replicas that belong to jobs.
-    package var jobReplicas: Set<String> {
-        // Decoding every spec would be most of the time of a long listing.
-        let mayBeJob = { (spec: String) in strstr(spec, #""job""#) != nil }
-        let spec = mayBeJob(definition.spec) ? definition.decodedSpec : nil
-        let jobs = services.filter { replica in
-            let defined = ContainerID(replica.name).flatMap { spec?.service(named: $0.service) }
-            return (defined ?? (mayBeJob(replica.spec) ? replica.decodedSpec : nil))?.job != nil
-        }
-        return Set(jobs.map(\.name))
-    }
-
     /// The sorted names of the services that have replicas. The API's `services` has one entry for each replica.
     package var serviceNames: [String] { Set(services.map { ContainerID($0.name)?.service ?? $0.name }).sorted() }
 
     /// The replicas that should be running, which leaves out jobs and replicas that have finished.
     package var servingReplicas: [RuntimeReplicaStatus] {
-        let jobs = jobReplicas
-        return services.filter { $0.hasStatus && $0.status.replicaState != .stopped && !jobs.contains($0.name) }
-            .map(\.status)
+        services.filter { $0.hasStatus && $0.status.replicaState != .stopped && !$0.isJob }.map(\.status)
     }
 
     /// When all of the app's unavailable nodes were last known to be alive; nil if there are none, or that is unknown.
@@ -60,8 +45,7 @@ extension ApplicationApp {
         }
         // Jobs that have finished or are between runs.
         let resting = known.filter { $0.status.replicaState == .stopped }.map(\.status.displayState)
-        let jobs = jobReplicas
-        let failedJobs = known.count { $0.status.replicaState == .failed && jobs.contains($0.name) }
+        let failedJobs = known.count { $0.status.replicaState == .failed && $0.isJob }
         let others = services.count - resting.count - failedJobs
         // The first deploy is still pulling images.
         if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }

@@ -58,6 +58,7 @@ extension RuntimeService {
         image = service.image
         runtime = service.runtime
         snapshotter = service.snapshotter
+        isJob = service.job != nil
         node = service.node ?? ""
         labels = service.labels.list
         endpoints = service.endpoints.map { RuntimeEndpoint($0) }

@@ -316,6 +316,7 @@ public nonisolated struct ApplicationResult: Sendable {
     case stopped // = 3
 
     /// The change is saved, but a changed service has no replica on a reachable node, or a node cannot route to it.
+    /// After a stop or a delete: a replica may still run on an unreachable node.
     case waitingForNode // = 4
 
     /// A newer command replaced this one before it had finished.
@@ -566,6 +567,9 @@ public nonisolated struct ApplicationHistoryResponse: Sendable {
   /// Newest first. The cluster keeps ten versions of each app.
   public var versions: [ApplicationVersion] = []
 
+  /// As in ListResponse, and the unreachable nodes that run the app, because they can roll it back.
+  public var missing: [ClusterMissingNode] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -698,6 +702,9 @@ public nonisolated struct ApplicationListResponse: Sendable {
 
   /// Sorted by name. Includes apps whose first deploy is still pulling images.
   public var applications: [ApplicationApp] = []
+
+  /// If the called node cannot reach most of the cluster: the other nodes, whose changes it may lack.
+  public var missing: [ClusterMissingNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1770,7 +1777,7 @@ nonisolated extension ApplicationHistoryRequest: SwiftProtobuf.Message, SwiftPro
 
 nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HistoryResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}versions\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}versions\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1779,6 +1786,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.versions) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -1788,11 +1796,15 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
     if !self.versions.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.versions, fieldNumber: 1)
     }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationHistoryResponse, rhs: ApplicationHistoryResponse) -> Bool {
     if lhs.versions != rhs.versions {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2009,7 +2021,7 @@ nonisolated extension ApplicationRebalanceResponse: SwiftProtobuf.Message, Swift
 
 nonisolated extension ApplicationListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}applications\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}applications\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2018,6 +2030,7 @@ nonisolated extension ApplicationListResponse: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.applications) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -2027,11 +2040,15 @@ nonisolated extension ApplicationListResponse: SwiftProtobuf.Message, SwiftProto
     if !self.applications.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.applications, fieldNumber: 1)
     }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationListResponse, rhs: ApplicationListResponse) -> Bool {
     if lhs.applications != rhs.applications {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -299,6 +299,9 @@ public nonisolated struct RuntimeService: Sendable {
   /// The digest that the image's tag resolved to at the last deploy. All replicas run this digest.
   public var imageDigest: String = String()
 
+  /// Whether the service is a job.
+  public var isJob: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -595,7 +598,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Service"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}labels\0\u{1}endpoints\0\u{1}spec\0\u{1}status\0\u{3}image_digest\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}labels\0\u{1}endpoints\0\u{1}spec\0\u{1}status\0\u{3}image_digest\0\u{3}is_job\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -613,6 +616,7 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 8: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 9: try { try decoder.decodeSingularMessageField(value: &self._status) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.imageDigest) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.isJob) }()
       default: break
       }
     }
@@ -653,6 +657,9 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.imageDigest.isEmpty {
       try visitor.visitSingularStringField(value: self.imageDigest, fieldNumber: 10)
     }
+    if self.isJob != false {
+      try visitor.visitSingularBoolField(value: self.isJob, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -667,6 +674,7 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs.spec != rhs.spec {return false}
     if lhs._status != rhs._status {return false}
     if lhs.imageDigest != rhs.imageDigest {return false}
+    if lhs.isJob != rhs.isJob {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

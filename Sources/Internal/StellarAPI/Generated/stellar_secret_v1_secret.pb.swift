@@ -71,6 +71,9 @@ public nonisolated struct SecretsListResponse: Sendable {
   /// Sorted by app, and then by name.
   public var secrets: [SecretsSecret] = []
 
+  /// If the called node cannot reach most of the cluster: the other nodes, whose changes it may lack.
+  public var missing: [ClusterMissingNode] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -205,7 +208,7 @@ nonisolated extension SecretsListRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension SecretsListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}secrets\0\u{1}missing\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -214,6 +217,7 @@ nonisolated extension SecretsListResponse: SwiftProtobuf.Message, SwiftProtobuf.
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.secrets) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
       default: break
       }
     }
@@ -223,11 +227,15 @@ nonisolated extension SecretsListResponse: SwiftProtobuf.Message, SwiftProtobuf.
     if !self.secrets.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.secrets, fieldNumber: 1)
     }
+    if !self.missing.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: SecretsListResponse, rhs: SecretsListResponse) -> Bool {
     if lhs.secrets != rhs.secrets {return false}
+    if lhs.missing != rhs.missing {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

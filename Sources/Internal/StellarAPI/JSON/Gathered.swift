@@ -32,3 +32,26 @@ extension [ClusterMissingNode] {
     /// The record that reports these nodes in a stream of log lines or events.
     package var record: JSONNode { JSONNode(object: ["missing_nodes": self]) }
 }
+
+// The responses that are such lists.
+
+extension ApplicationListResponse {
+    package var gathered: Gathered<ApplicationApp> { Gathered(applications, missing: missing) }
+}
+
+extension ApplicationHistoryResponse {
+    package var gathered: Gathered<ApplicationVersion> { Gathered(versions, missing: missing) }
+}
+
+extension ImagesListResponse {
+    package var gathered: Gathered<ImagesImage> { Gathered(images, missing: missing) }
+}
+
+extension JobsListResponse {
+    package var gathered: Gathered<JobsJob> { Gathered(jobs, missing: missing) }
+}
+
+extension VolumeListResponse {
+    package var gathered: Gathered<VolumeVolume> { Gathered(volumes, missing: missing) }
+    package var gatheredTrash: Gathered<VolumeTrashItem> { Gathered(trash, missing: missing) }
+}

@@ -121,7 +121,7 @@ extension RuntimeService: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         let spec = decodedSpec
         return [
-            "name": name, "kind": spec?.job == nil ? "replica" : "job", "image": image, "image_digest": imageDigest,
+            "name": name, "kind": isJob ? "job" : "replica", "image": image, "image_digest": imageDigest,
             "runtime": runtime, "snapshotter": snapshotter,
             "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": spec?.ports ?? [],
             "status": hasStatus ? status : nil,

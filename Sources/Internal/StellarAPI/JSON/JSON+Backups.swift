@@ -3,9 +3,7 @@
 extension BackupInfo: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "time": time, "status": status, "complete": complete, "abandoned": abandoned,
-            "other_machine": otherMachine,
-            "apps": apps, "size": size,
+            "id": id, "time": time, "status": status.replacing(" ", with: "_"), "apps": apps, "size": size,
             "parts": parts,
             "missing": missing, "omitted": omitted, "scope": scope, "before_restore": beforeRestore,
         ]

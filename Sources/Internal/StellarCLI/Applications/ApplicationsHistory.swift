@@ -36,9 +36,8 @@ struct ApplicationsHistory: AppVerb {
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        let name = ApplicationName.app(of: try await resolver(project).target(name, for: .app))
-        let versions = try await client.query { try await $0.application.history(name) }
-        render(versions) { Self.table(versions, now: Int64(time(nil))) }
+        let versions = try await client.listVersions(of: resolver(project).target(name, for: .app))
+        try render(gathered: versions) { Self.table(versions.items, now: Int64(time(nil))) }
     }
 
     /// Formats the revision table. `now` is in seconds since 1970.

@@ -22,10 +22,11 @@ struct ApplicationsList: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run(with client: ClusterClient) async throws {
-        let apps = try await client.query { try await $0.application.list() }
+        let list = try await client.query { try await $0.application.list(.init()).gathered }
+        let apps = list.items
         let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
         let proxy = needsPorts ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
-        render(apps) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
+        render(list) { Self.table(apps, proxy: proxy, now: Int64(time(nil))) }
         for app in apps where !app.imageUpdates.isEmpty {
             let services = app.imageUpdates.joined(separator: ",")
             console.note(
@@ -33,6 +34,7 @@ struct ApplicationsList: AppVerb {
             )
         }
         console.noteVolumeProblems(of: apps.flatMap(\.services))
+        try list.missing.requireNone()
     }
 
     /// Formats the app table. `now` is in seconds since 1970.

@@ -26,7 +26,7 @@ struct ImagesList: Verb {
     func run() async throws {
         if logins { return try await listLogins() }
         let response = try await withClient { try await $0.images.list() }
-        try render(gathered: Gathered(response.images, missing: response.missing)) { Self.table(response.images) }
+        try render(gathered: response.gathered) { Self.table(response.images) }
     }
 
     static func table(_ images: [ImagesImage]) -> String {

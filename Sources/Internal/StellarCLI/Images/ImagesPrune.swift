@@ -26,7 +26,7 @@ struct ImagesPrune: Verb {
     func run() async throws {
         let response = try await withClient(limit: nil) { try await $0.images.prune(.with { $0.dryRun = dryRun }) }
         let count = response.images.count
-        try render(gathered: Gathered(response.images, missing: response.missing)) {
+        try render(gathered: response.gathered) {
             (count > 0 ? ImagesList.table(response.images) : "")
                 + "\(dryRun ? "Would remove" : "Removed") \(count) \(count == 1 ? "image" : "images")\n"
         }

@@ -98,7 +98,9 @@ struct Run: Verb {
             }
             return .newContainer(service: resolved)
         }
-        if try await client.apps().contains(where: { $0.name == app }) { return .newContainer(service: name) }
+        if try await client.apps().knownItems.contains(where: { $0.name == app }) {
+            return .newContainer(service: name)
+        }
         guard resolver.project.problem == nil else {
             throw Failure(
                 "\(name) may be a service of that project; write APP.\(name), or \(name):latest for the image"

@@ -32,11 +32,11 @@ struct SecretsList: AppVerb {
     func run(with client: ClusterClient) async throws {
         let secrets =
             try await list(apps, in: scope, resolve: { try await $0.target($1, for: .app) }, read: client.listSecrets)
-            ?? []
-        render(secrets) {
+            ?? Gathered()
+        try render(gathered: secrets) {
             let now = Int64(time(nil))
             var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)
-            for secret in secrets {
+            for secret in secrets.items {
                 table.add(
                     secret.name,
                     secret.version,

@@ -68,11 +68,11 @@ struct VolumesList: AppVerb {
         defer { for note in response.problems + response.warnings { console.note(note.singleLine) } }
         let now = Int64(time(nil))
         if trash {
-            try render(gathered: Gathered(response.trash, missing: response.missing)) {
+            try render(gathered: response.gatheredTrash) {
                 Self.table(response.trash, now: now)
             }
         } else {
-            try render(gathered: Gathered(response.volumes, missing: response.missing)) {
+            try render(gathered: response.gathered) {
                 Self.table(response.volumes, now: now)
             }
         }

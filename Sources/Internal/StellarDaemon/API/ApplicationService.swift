@@ -29,6 +29,7 @@ struct ApplicationService: Sendable {
                 var response = ApplicationListResponse()
                 let all = await view.applications()
                 response.applications = permissions.shown(all, to: caller)
+                response.missing = await apps.context.nodesWithUnseenChanges().map(\.missing)
                 return response
             },
             .unary(StellarMethods.Application.get, checkedBy: permissions) {
@@ -69,7 +70,9 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.stopStream) {
                 (request: ApplicationStopRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.commands.run(.stop(request.name), by: $0, $1) }
+                try await respond(writer, to: call, removes: true) {
+                    try await apps.commands.run(.stop(request.name), by: $0, $1)
+                }
             },
             .serverStreaming(StellarMethods.Application.startStream) {
                 (request: ApplicationStartRequest, writer, call) in
@@ -79,7 +82,9 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.commands.run(.delete(request.name), by: $0, $1) }
+                try await respond(writer, to: call, removes: true) {
+                    try await apps.commands.run(.delete(request.name), by: $0, $1)
+                }
             },
             .serverStreaming(StellarMethods.Application.restartStream) {
                 (request: ApplicationRestartRequest, writer, call) in
@@ -99,7 +104,9 @@ struct ApplicationService: Sendable {
             .unary(StellarMethods.Application.plan, checkedBy: permissions) {
                 (request: ApplicationPlanRequest, _, requester) in
                 try await checkRegistries(of: request.create, for: requester)
-                return try await apps.plan(request, by: requester)
+                var plan = try await apps.plan(request, by: requester)
+                if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
+                return plan
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
@@ -113,6 +120,7 @@ struct ApplicationService: Sendable {
                     of: request.name,
                     withDetails: permissions.showsDetails(to: caller)
                 )
+                response.missing = await apps.context.nodesWithUnseenChanges(to: request.name).map(\.missing)
                 let lost = await images.versionsWithoutImages(of: request.name)
                 for (index, version) in response.versions.enumerated() {
                     response.versions[index].imageMissing = lost.contains(version.id)
@@ -158,12 +166,15 @@ struct ApplicationService: Sendable {
 
     /// Runs a command for the caller, and streams its progress and then its result.
     ///
-    /// - Parameter app: The app that the command deploys.
+    /// - Parameters:
+    ///   - app: The app that the command deploys.
+    ///   - removes: Whether the caller relies on the removed replicas being gone.
     func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
+        removes: Bool = false,
         _ command: @escaping @Sendable (Requester, @escaping ProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
@@ -176,6 +187,7 @@ struct ApplicationService: Sendable {
                 if event.finding == nil { try await writer.send(event.message(own: node)) }
                 if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
             }
+            if removes { outcome.requireRemoval() }
         } catch {
             // A command that was refused has no result.
             guard (error as? AppError)?.outcome != nil || !outcome.result.failures.isEmpty else {

@@ -25,6 +25,7 @@ struct SecretService: Sendable {
                 .unary(StellarMethods.Secrets.list) { (request: SecretsListRequest, caller) in
                     var response = SecretsListResponse()
                     response.secrets = try list(request.name, for: caller)
+                    response.missing = await apps.context.nodesWithUnseenChanges().map(\.missing)
                     return response
                 },
                 .unary(StellarMethods.Secrets.delete, checkedBy: applications.permissions) {

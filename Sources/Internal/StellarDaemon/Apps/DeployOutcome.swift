@@ -13,6 +13,8 @@ struct DeployOutcome {
     /// The reason the command must fail, if any.
     private(set) var error: (any Error)?
     private var portChanges: [String] = []
+    /// The replicas whose removal waits for their node.
+    private var remaining: [ContainerID: SlotProgress] = [:]
 
     init(app: String) {
         result.app = app
@@ -41,6 +43,9 @@ struct DeployOutcome {
                 }
             )
         }
+        if event.finding == nil {
+            remaining[event.id] = event.state == .deleting && !event.message.isEmpty ? event : nil
+        }
         guard event.state == .failed else { return }
         let name = event.id.isTemporary ? "\(event.id.app).\(event.id.service)" : event.id.description
         addFailure(of: name, on: event.node, reason: event.message)
@@ -57,6 +62,16 @@ struct DeployOutcome {
                 $0.reason = reason
             }
         )
+    }
+
+    /// Makes the command fail if a replica that it has removed may still run on an unreachable node.
+    mutating func requireRemoval() {
+        guard let events = remaining.values.sorted(by: { $0.id < $1.id }).nonEmpty else { return }
+        for event in events { addFailure(of: event.id.description, on: event.node, reason: event.message) }
+        let problems = events.prefix(10).map { "\($0.id) may still be running. It \($0.message)" }
+        var error = AppError(StellarError(.unavailable, problems: problems))
+        error.outcome = .waitingForNode
+        fail(error)
     }
 
     /// Makes the command fail.

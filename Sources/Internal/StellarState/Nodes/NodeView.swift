@@ -201,6 +201,9 @@ extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
 
+    /// Whether at most half of these nodes are alive.
+    package var isMinority: Bool { count(where: \.isAlive) * 2 <= count }
+
     /// The entries for those of the named nodes that are unavailable.
     package func missing(among names: Set<String>) -> [ClusterMissingNode] {
         filter { !$0.isAvailable && names.contains($0.id) }.map(\.missing)
