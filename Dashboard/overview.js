@@ -20,7 +20,7 @@ export function problems() {
 }
 
 export function overview() {
-  return [summary(), apps(), h('div.columns', nodes(), activity())];
+  return [summary(), apps(), ...sites(), h('div.columns', nodes(), activity())];
 }
 
 function summary() {
@@ -43,11 +43,24 @@ function summary() {
 
 function apps() {
   const updates = app => app.image_updates?.length ? h('div.note', `Update available: ${app.image_updates.join(', ')}`) : null;
-  const rows = state.apps.map(app =>
+  const rows = state.apps.filter(app => !app.site).map(app =>
     [h('b', appLink(app.name)), h('div', status(appStatus(app)), updates(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
+  if (!rows.length && state.apps.length) return null;
   return card('Apps', null, rows.length
     ? table(['Name', 'Status', 'Replicas', '~URL'], rows)
     : empty('No apps yet. Run ', h('code', 'sctl deploy'), ' in a directory with a compose file.'));
+}
+
+/** One card for each project that runs at sites. */
+function sites() {
+  const projects = Map.groupBy(state.apps.filter(app => app.site), app => app.site.project);
+  const lastContact = app => (app.last_seen ? ago(app.last_seen) : app.replicas.some(replica => replica.status.state === 'unknown') ? 'Unknown' : 'Now');
+  const row = app => [
+    h('b', h('a', { href: path`#/apps/${app.name}` }, app.site.name)), status(appStatus(app)),
+    `${app.site.deploy ?? '–'}${app.waiting_for_node ? ' (pending)' : ''}`, lastContact(app), h('div.urls', urls(app)),
+  ];
+  return [...projects].map(([project, apps]) =>
+    card(`Sites of ${project}`, null, table(['Site', 'Status', 'Deploy', 'Last contact', '~URL'], apps.map(row))));
 }
 
 function nodes() {

@@ -77,6 +77,10 @@ public struct AppStatus: ClusterResult {
     public var name: String { document["name"].text }
     /// The number of its current version; nil while its first deploy is pulling images.
     public var version: Int? { document["version"].int }
+    /// The app's labels. The `view` role sees only the values of those that describe its ``site``.
+    public var labels: Labels { Labels(document["labels"].dictionary) }
+    /// The app's site; nil if it was not deployed to one.
+    public var site: Site? { Site(app: name, labels: labels) }
     /// The status in one line, such as `running` or `2 of 3 running, 1 unhealthy`.
     public var summary: String { document["status"].text }
     /// The replicas, sorted by ID. A stopped app has none.

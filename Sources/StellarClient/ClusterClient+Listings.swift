@@ -66,10 +66,11 @@ extension ClusterClient {
 /// The same listings as API messages, for any number of names. No names select the whole cluster.
 extension ClusterClient {
     package func listReplicas(_ names: [String]) async throws -> [RuntimeService] {
-        try await list(names, id: \.name) { api, name in
-            let all = try await api.application.list().flatMap(\.services)
-            return Gathered(all.filter { name.map($0.name.isSelected) ?? true })
-        }.items
+        let all = try await query { try await $0.application.list() }.flatMap(\.services)
+        return try await list(names, id: \.name) { _, name in
+            Gathered(all.filter { name.map($0.name.isSelected) ?? true })
+        }
+        .items
     }
 
     package func listPorts(_ names: [String]) async throws -> [NetworkServicePort] {

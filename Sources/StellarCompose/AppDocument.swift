@@ -28,9 +28,17 @@ package struct AppDocument: Sendable {
     /// See the members of ``ComposeModel`` with the same names.
     package var impliedOverride: (name: String, files: [String])?
     package var environments: [ProjectEnvironment] = []
+    package var sites: SiteFiles?
+    package var site: String?
     package var inputs: [ProjectInput] = []
     var variableFiles: [String: String] = [:]
     package var missingEnvFile: String?
+
+    /// The project's name without its environment and its site; nil for an app file.
+    package var baseName: String? {
+        let name = composeName.map { String($0.dropLast(site.map { $0.count + 1 } ?? 0)) }
+        return name.map { selection?.environment?.base(of: $0) ?? $0 }
+    }
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -81,11 +89,13 @@ package struct AppDocument: Sendable {
             documents.append(try document.get())
         }
         guard documents.isEmpty else {
-            if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty, options.environment == nil {
+            if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty, options.environment == nil,
+                options.site == nil
+            {
                 return documents
             }
             throw ComposeError(
-                "-p, --environment, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
+                "-p, --environment, --site, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
             )
         }
         let files = reader()
@@ -112,6 +122,8 @@ package struct AppDocument: Sendable {
             overrideFile: model.overrideFile,
             impliedOverride: model.impliedOverride,
             environments: model.environments,
+            sites: model.sites,
+            site: model.site,
             inputs: model.inputs,
             variableFiles: model.variableFiles,
             missingEnvFile: model.missingEnvFile
@@ -143,11 +155,10 @@ package struct AppDocument: Sendable {
     }
 
     package func validated() throws(ComposeError) -> AppSpec {
-        do {
-            return try AppSpec(file: sources.text, parsed: root)
-        } catch {
-            throw Self.failure(error, in: sources)
-        }
+        var spec: AppSpec
+        do { spec = try AppSpec(file: sources.text, parsed: root) } catch { throw Self.failure(error, in: sources) }
+        if let site { try spec.app.confine(to: site) }
+        return spec
     }
 
     /// Recognizes a compose file that uses YAML which an app file may not: several documents, or tags such as `!reset`.

@@ -29,6 +29,8 @@ public struct ComposeProject: Sendable {
         public var variables: [String: String]?
         /// The files and directories that the project may read outside its own directory or Git repository (`--allow path=PATH`).
         public var allowedPaths: [String]
+        /// The site whose variables win, and whose app the project becomes.
+        package var site: String?
         /// The services that the user has named, whose profiles are enabled too.
         package var services: [String] = []
         /// The content of the file `-`.
@@ -67,6 +69,7 @@ public struct ComposeProject: Sendable {
             loader.projectName = remembered?.name ?? name
             loader.profiles = profiles
             loader.services = services
+            loader.site = site
             loader.envFiles = chosenEnvFiles
             loader.projectEnvironment = remembered?.selection.environment
             if let environment { loader.projectEnvironment = try ProjectEnvironment(environment) }

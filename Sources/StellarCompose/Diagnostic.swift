@@ -71,5 +71,6 @@ public struct ComposeError: Error, Sendable, Hashable, CustomStringConvertible {
 }
 
 extension ComposeError {
+    package init(_ diagnostics: [Diagnostic]) { self.diagnostics = diagnostics }
     package init(_ message: String) { diagnostics = [Diagnostic(.error, "", at: nil, message)] }
 }

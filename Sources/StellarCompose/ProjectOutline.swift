@@ -11,6 +11,7 @@ package struct ProjectOutline: Sendable {
     package var services: [String] = []
     /// The keys of the named volumes.
     package var volumes: [String] = []
+    package var sites: SiteFiles?
     /// The error that hides the project's name.
     package var problem: ComposeError?
 

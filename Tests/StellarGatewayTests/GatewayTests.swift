@@ -51,7 +51,8 @@ import Testing
         #expect(
             operation?["operationId"]?.scalar == "getApps" && Set(Route.all.map(\.operationID)).count == Route.all.count
         )
-        let app = properties(operation?["responses"]?["200"]?["content"]?["application/json"]?["schema"]?["items"])
+        let apps = properties(operation?["responses"]?["200"]?["content"]?["application/json"]?["schema"])
+        let app = properties(apps?["items"]?["items"])
         let jobs = document["paths"]?["/v1/jobs"]?["get"]?["responses"]?["200"]?["content"]?["application/json"]
         let listing = properties(jobs?["schema"])
         #expect(properties(listing?["items"]?["items"])?["runs"] != nil && listing?["missing_nodes"] != nil)

@@ -66,8 +66,9 @@ site() {
         cut) touch "$state/down" ;;
         restore) rm -f "$state/down" ;;
         quality)
-            [[ ${*:3} =~ ^[0-9]+\ [0-9]+(\.[0-9]+)?$ ]] || fail "give milliseconds and a percentage, as in: $1 quality 300 2"
-            echo "$3 $4" > "$state/quality.new"
+            [[ ${*:3} =~ ^[0-9]+\ [0-9]+(\.[0-9]+)?(\ [1-9][0-9]*)?$ ]] ||
+                fail "give milliseconds, a percentage and optionally Mbit/s, as in: $1 quality 300 2"
+            echo "${*:3}" > "$state/quality.new"
             mv "$state/quality.new" "$state/quality"
             ;;
         new-address)

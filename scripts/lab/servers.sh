@@ -24,7 +24,7 @@
 #                     Only port 2200+N is forwarded, to sshd on server N. The laptop's SSH configuration knows that port.
 #
 # Each site has these commands:
-#   site1 quality MS PERCENT      sets the uplink's round trip, and its packet loss in each direction
+#   site1 quality MS PERCENT [MBIT]  sets the uplink's round trip, and its packet loss and speed in each direction
 #   site1 cut | restore           cuts or restores the uplink
 #   site1 new-address             changes the public address, which breaks all connections
 #   site1 close-ssh | open-ssh    removes or restores the forwarded ports

@@ -5,6 +5,7 @@
 #   replace   a first server behind 1:1 NAT is replaced, and a CI login keeps working
 #   hidden    two public servers, and two at sites with no inbound ports, survive network faults and an upgrade
 #   relay     the only public server is replaced while a site is offline, and again after it has died
+#   sites     one project runs at five sites with slow links, and gets good and bad releases while one site is offline
 #
 # Environment:
 #   OUTAGE=300       the seconds for which an uplink stays cut
@@ -22,7 +23,8 @@ case $journey in
     replace) places=(cloud public public) ;;
     hidden) places=(public public site1 site2) ;;
     relay) places=(public public site1) ;;
-    *) echo "test-nat: name a journey: replace, hidden or relay" >&2; exit 2 ;;
+    sites) places=(public site1 site2 site3 site4 site5) ;;
+    *) echo "test-nat: name a journey: replace, hidden, relay or sites" >&2; exit 2 ;;
 esac
 logged_servers=$(seq ${#places[@]})
 source scripts/test/journey-lib.sh
@@ -341,6 +343,146 @@ relay() {
     steps serves_a_site_through_one_server replaces_it_while_the_site_is_offline reconnects_the_site replaces_it_after_its_death \
         asks_before_a_site_rejoins_after_a_rotation
     logged_servers='1 3' steps never_crashed
+}
+
+# One project at five sites
+
+# release NAME: the version `bad` fails everywhere, and any other fails at a site whose file has BREAKS=NAME.
+release() { echo "$1" > "$work/till/version"; }
+
+# deploys STATUS OUTCOME...: checks the exit code, and the outcome at each site.
+deploys() {
+    local status=0 start=$SECONDS
+    (cd "$work/till" && sctl deploy --sites --output json) > "$work/result" || status=$?
+    echo "      exit $status after $((SECONDS - start)) s" >&3
+    diff <(echo "$*") <(echo "$status $(jq -r '[.sites[].outcome] | join(" ")' "$work/result")") || { cat "$work/result"; return 1; }
+}
+
+# orders N VERSION: places an order on the LAN of site N. The site must list all of its own orders, and no others.
+orders() {
+    local name=site$1-$EPOCHREALTIME page
+    page=$("$machines" "site$1" run curl -fsS -m 15 -d "name=$name" "http://192.168.0.$((7 + $1)):8000")
+    echo "$name" >> "$work/orders$1"
+    diff <(echo "$2"; cat "$work/orders$1") <(echo "$page")
+}
+# all_order VERSION...
+all_order() { for number in 1 2 3 4 5; do orders "$number" "${!number}"; done; }
+runs_version() { has "$2" "$machines" "site$1" run curl -fsS -m 5 "http://192.168.0.$((7 + $1)):8000"; }
+
+write_till() {
+    mkdir -p "$work/till/sites"
+    cd "$work/till"
+    printf 'FROM debian:12-slim\nWORKDIR /app\nCOPY . .\nCMD ["gunicorn", "--bind", "0.0.0.0:8000", "app:app"]\n' > Dockerfile
+    cat > app.py << 'END'
+import os, psycopg2
+from contextlib import closing
+from flask import Flask, request
+
+version = open("version").read().strip()
+app = Flask(__name__)
+
+def query(*statements):
+    with closing(psycopg2.connect(os.environ["DATABASE_URL"])) as db, db, db.cursor() as sql:
+        for statement in statements:
+            sql.execute(*statement)
+        return sql.description and [name for (name,) in sql]
+
+if __name__ == "__main__":
+    query(["CREATE TABLE IF NOT EXISTS orders (id serial, name text)"])
+else:
+    assert version not in ("bad", os.environ["BREAKS"])
+
+@app.route("/", methods=["GET", "POST"])
+def orders():
+    added = [["INSERT INTO orders (name) VALUES (%s)", [name]] for name in request.form.getlist("name")]
+    return "\n".join([version] + query(*added, ["SELECT name FROM orders ORDER BY id"]))
+END
+    cat > compose.yaml << 'END'
+services:
+  web:
+    build: .
+    environment: {DATABASE_URL: "postgres://postgres:secret://password@db/postgres", BREAKS: "${BREAKS:-}"}
+    pre_start: [{command: [python3, app.py]}]
+    depends_on: {db: {condition: service_healthy}}
+    ports: ["8000:8000"]
+  db:
+    image: postgres:17
+    environment: {POSTGRES_PASSWORD: "secret://password"}
+    volumes: ["data:/var/lib/postgresql/data"]
+    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 2s}
+volumes: {data: {}}
+secrets: {password: {x-generate: true}}
+END
+}
+
+# The links are fast until the sites have the large images.
+opens_five_sites() {
+    push debian:12-slim postgres:17
+    write_till
+    sctl cluster init root@server1
+    for number in 1 2 3 4 5; do
+        sctl node add "root@server$((number + 1))"
+        sctl node label "server$((number + 1))" "site=site$number"
+        touch "sites/site$number.env"
+    done
+    echo BREAKS=v3 > sites/site3.env
+    release v1
+    deploys 0 succeeded succeeded succeeded succeeded succeeded
+    all_order v1 v1 v1 v1 v1
+    for number in 1 2 3 4 5; do "$machines" "site$number" quality 200 "${LOSS:-2}" 2; done
+    "$machines" site5 cut
+    eventually alive 1 2 3 4 5
+}
+
+deploys_a_good_release() {
+    release v2
+    deploys 10 succeeded succeeded succeeded succeeded waiting_for_node
+    all_order v2 v2 v2 v2 v1
+}
+
+stops_a_release_that_fails_everywhere() {
+    release bad
+    deploys 9 rolled_back skipped skipped skipped skipped
+    all_order v2 v2 v2 v2 v1
+}
+
+stops_a_release_that_fails_at_one_site() {
+    release v3
+    deploys 9 succeeded succeeded rolled_back skipped skipped
+    all_order v3 v3 v2 v2 v1
+    sctl rollback --sites -p till --yes "$(jq -r .deploy "$work/result")"
+    all_order v2 v2 v2 v2 v1
+}
+
+site3_megabytes() { "$machines" site3 run awk '$1 == "uplink:" {print int($2 / 1e6)}' /proc/net/dev; }
+site3_has_received() { (($(site3_megabytes) >= $1)); }
+
+# site3 goes first, because it failed last. Its link breaks after it has received most of 6 MB.
+resumes_after_a_cut_and_a_closed_laptop() {
+    local before
+    release v4
+    head -c 6000000 /dev/urandom > "$work/till/catalog"
+    before=$(site3_megabytes)
+    (cd "$work/till" && laptop sh -c 'sctl deploy --sites & echo $! > ../sctl.pid; wait') &
+    eventually site3_has_received $((before + 5))
+    "$machines" site3 cut
+    laptop sh -c "kill -9 \$(cat $work/sctl.pid)"
+    wait
+    eventually alive 1 2 3 5
+    sleep 40
+    orders 3 v2
+    for site in site3 site5; do "$machines" $site restore; done
+    recovers 'site3 has the new version' runs_version 3 v4
+    echo "      site3 received $(($(site3_megabytes) - before)) MB" >&3
+    (($(site3_megabytes) - before < 11))
+    eventually runs_version 5 v2
+    deploys 0 succeeded succeeded unchanged succeeded succeeded
+    all_order v4 v4 v4 v4 v4
+}
+
+sites() {
+    steps opens_five_sites deploys_a_good_release stops_a_release_that_fails_everywhere stops_a_release_that_fails_at_one_site \
+        resumes_after_a_cut_and_a_closed_laptop never_crashed
 }
 
 start_lab "${places[@]}"

@@ -54,7 +54,7 @@ SOAK_MINUTES = 10
 DEBIAN_13 = "env SERVERS_SUITE=trixie"
 SOAK_JOURNEYS = [
     *(f"scripts/test/test-servers.sh {journey}" for journey in ("installer", "lifecycle")),
-    *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay")),
+    *(f"scripts/test/test-nat.sh {journey}" for journey in ("replace", "hidden", "relay", "sites")),
     *(f"scripts/test/test-growth.sh {journey}" for journey in ("cloud", "home")),
     "scripts/test/test-hosts-in-lab.sh",
     "scripts/test/test-maintenance.sh",

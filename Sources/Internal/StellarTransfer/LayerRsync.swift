@@ -5,6 +5,9 @@ package enum LayerRsync {
     /// The size in bytes below which rsync's round trips take longer than sending the layer.
     package static let minimumSize: Int64 = 1 << 20
 
+    /// The directory beside the receiver's file in which a broken transfer leaves what has arrived.
+    package static let partialDirectory = "partial"
+
     /// With a timeout, a busy rsync sends a keepalive message after half of it.
     private static let options = ["-z", "--ignore-times", "--timeout=50"]
 
@@ -27,6 +30,8 @@ package enum LayerRsync {
         // A rebuild changes the time in every tar header, which costs a block for each file. So blocks are small, unless
         // their checksums would exceed about 4 MB.
         let blockSize = min(max(size / 500_000, 1024), 128 << 10)
-        return TransferStep.receiverOptions + options + ["--block-size=\(blockSize)", ".", path]
+        return TransferStep.receiverOptions + options + [
+            "--block-size=\(blockSize)", "--partial-dir", partialDirectory, ".", path,
+        ]
     }
 }

@@ -40,7 +40,8 @@ package struct DeployLookups: Sendable {
         guard let name = ProjectOutline.load(in: directory, options: options).composeName else { return }
         select(Name.app(forProject: name))
         guard let deployed = try await currentApp()?.definition.decodedSpec else { return }
-        options.remembered = FileSelection(of: deployed).map { ($0, name) }
+        let project = String(name.dropLast(options.site.map { $0.count + 1 } ?? 0))
+        options.remembered = FileSelection(of: deployed).map { ($0, project) }
     }
 
     /// Makes the lookups about an app, and forgets those about another one.

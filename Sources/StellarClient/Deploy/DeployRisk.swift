@@ -181,3 +181,22 @@ extension PublishedPort.Place {
         }
     }
 }
+
+extension App {
+    /// Says what happens to the services and steps that rely on a global service with a volume on each node.
+    var warningsAboutGlobalData: [String] {
+        services.filter { $0.isGlobal && $0.volumes.contains { !$0.readOnly } }.compactMap { global in
+            let users = services.filter { $0.dependsOn[global.name] != nil }
+            let steps = ([global] + users).filter { !$0.preStart.isEmpty || $0.job != nil }.map(\.name)
+            let effects = [
+                users.map(\.name).nonEmpty.map { "\($0.joined(separator: ", ")) will connect to any of them" },
+                steps.nonEmpty.map { "a step or job of \($0.joined(separator: ", ")) will change only one" },
+            ].compactMap(\.self)
+            guard !effects.isEmpty else { return nil }
+            return
+                "\(global.name) is global, so each of its replicas has separate data: \(effects.joined(separator: ", and ")). "
+                + (site == nil
+                    ? "To run a whole app at each location, use sites: \(Remedy("deploy", "--sites"))" : "Run one replica")
+        }
+    }
+}

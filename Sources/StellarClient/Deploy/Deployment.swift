@@ -21,6 +21,8 @@ public struct Deployment: Sendable {
     private let statedReplicas: [String]
     private var provenance = Provenance()
     private var promotion: Promotion?
+    /// The images of other apps that have yet to be copied, by the tag that this app gives them.
+    private var copies: [String: String]
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
     /// Whether the cluster has checked the request during the preparation.
@@ -41,6 +43,17 @@ public struct Deployment: Sendable {
     /// The services for which the user wants new images.
     package var pulls: [String] { selection.pulls }
 
+    /// See `Site.deploy`.
+    var siteDeploy: String? {
+        get { spec.app.labels[Site.deployLabel] }
+        set { spec.app.labels[Site.deployLabel] = newValue }
+    }
+
+    var prompts: (any DeployPrompts)? {
+        get { options.prompts }
+        set { answers.options.prompts = newValue }
+    }
+
     private var options: DeployOptions { answers.options }
     private var isBeforeImport: Bool { dockerImport?.isFinished == false }
 
@@ -56,6 +69,7 @@ public struct Deployment: Sendable {
         progress: @escaping ClusterClient.ProgressHandler
     ) throws {
         self.promotion = promotion
+        copies = promotion?.copies ?? [:]
         self.client = client
         self.project = project
         self.spec = spec
@@ -80,10 +94,12 @@ public struct Deployment: Sendable {
         ).builds
         builds = selection.needed(builds, by: self.spec.app)
         let foreign = project.foreignEnvFiles
-        try project.checkMounts(excluding: foreign)
+        try project.checkMounts(excluding: foreign + project.foreignSiteFiles)
+        // All sites get the same image, which must not have their values.
+        let sites = project.document.site == nil ? [] : project.siteFilePatterns
         for (index, build) in builds.enumerated() {
             let context = build.settings.context
-            builds[index].excludedFiles = foreign.filter { $0.isPath(below: context) }.map {
+            builds[index].excludedFiles = (foreign + sites).filter { $0.isPath(below: context) }.map {
                 $0.pathParts.dropFirst(context.pathParts.count).joined(separator: "/")
             }
         }
@@ -139,14 +155,14 @@ public struct Deployment: Sendable {
         try await compareSeeds(with: deployed, adopting: imported)
         if !options.isOriginalCreate {
             await summarize(since: deployed, commit: commit)
+            for warning in spec.app.warningsAboutGlobalData { await answers.warn(warning) }
             answers.add(DeployRisk.publicDatabases(of: spec.app, since: deployed))
             try await findPrivileges(since: deployed)
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
             do {
-                _ = try await check()
-                isChecked = true
+                try await checkOnce()
             } catch {
                 // A new app file may need another that is about to be deployed too.
                 let mayPassLater = deployed == nil && project?.document.composeName == nil
@@ -197,7 +213,7 @@ public struct Deployment: Sendable {
     }
 
     private func summarize(since deployed: App?, commit: String?) async {
-        let images = builds.map(\.image) + (promotion?.copies.keys.sorted() ?? [])
+        let images = builds.map(\.image) + copies.keys
         let summary = DeploySummary(
             old: deployed,
             new: spec.app,
@@ -228,13 +244,11 @@ public struct Deployment: Sendable {
         if deployed == nil {
             let certain = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: $0.mounts.map(\.source)) }
             // The check can fail because of an app that is about to be deployed too.
-            if gained != certain, let plan = try? await check(), plan.newPrivileges.count >= certain.count {
+            if gained != certain, let plan = try? await checkOnce(), plan.newPrivileges.count >= certain.count {
                 gained = plan.newPrivileges
-                isChecked = true
             }
         } else if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
-            gained = try await check().newPrivileges
-            isChecked = true
+            gained = try await checkOnce().newPrivileges
         }
         if !gained.isEmpty { answers.add([DeployRisk(privileges: gained, of: name)]) }
     }
@@ -333,6 +347,14 @@ public struct Deployment: Sendable {
         }
     }
 
+    /// Has the cluster check the request, and remembers that later steps need not.
+    @discardableResult
+    private mutating func checkOnce() async throws -> ApplicationPlanResponse {
+        let plan = try await check()
+        isChecked = true
+        return plan
+    }
+
     private func check() async throws -> ApplicationPlanResponse {
         var plan = ApplicationPlanRequest()
         plan.create = request
@@ -368,34 +390,62 @@ public struct Deployment: Sendable {
     /// Builds and sends the images and files, which leaves the running app as it is. ``run(progress:)`` does this if you don't.
     public mutating func upload(progress: @escaping ClusterClient.ProgressHandler = { _ in }) async throws {
         guard questions.isEmpty else { throw DeployRefusal(questions: questions) }
-        let report: VolumeSeeds.Progress = { await progress(.upload(source: $0, sentBytes: $1, totalBytes: $2)) }
-        if let builder = options.builder, !builds.isEmpty {
-            let target = lookups.target(of: builder)
-            try await buildImages(with: builder, target: target, progress: progress)
-            builds = []
-        }
-        if let promotion {
-            _ = try await check()
-            try await promotion.copyImages(with: client)
-            self.promotion = nil
-        }
-        if !content.isEmpty { try await client.call { try await content.upload(for: &spec.app, $0, progress: report) } }
-        content = ProjectContent()
+        var unshared = SharedBuilds()
+        try await build(sharing: &unshared, platform: nil, progress: progress)
+        try await uploadImages(progress: progress)
         guard let pending = seeds, !isBeforeImport else { return }
         if pending.createsVolumes, options.builder == nil { try await checkImagesArePushed() }
         let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
-        try await client.call { try await pending.upload(for: spec.app, on: nodes, $0, progress: report) }
+        try await client.call {
+            try await pending.upload(for: spec.app, on: nodes, $0, progress: Self.report(to: progress))
+        }
         seeds = nil
     }
 
+    private static func report(to progress: @escaping ClusterClient.ProgressHandler) -> VolumeSeeds.Progress {
+        { await progress(.upload(source: $0, sentBytes: $1, totalBytes: $2)) }
+    }
+
+    /// Builds and pushes the images, except those that can be copied from `shared`.
+    ///
+    /// - Parameter platform: nil for that of most nodes.
+    mutating func build(
+        sharing shared: inout SharedBuilds,
+        platform: String?,
+        progress: @escaping ClusterClient.ProgressHandler
+    ) async throws {
+        guard let builder = options.builder else { return }
+        let all = builds
+        copies.merge(shared.images(for: all, platform: platform)) { $1 }
+        builds.removeAll { copies[$0.image] != nil }
+        guard !builds.isEmpty else { return }
+        let target = lookups.target(of: builder)
+        let digests = try await buildImages(with: builder, target: target, platform: platform, progress: progress)
+        shared.add(all, platform: platform, digests: digests)
+        builds = []
+    }
+
+    /// Copies other apps' images, and pushes those of large read-only mounts.
+    mutating func uploadImages(progress: @escaping ClusterClient.ProgressHandler) async throws {
+        if promotion.take() != nil { _ = try await check() }
+        for (tag, image) in copies.sorted(by: { $0.key < $1.key }) { try await client.copy(image, to: tag) }
+        copies = [:]
+        guard !content.isEmpty else { return }
+        try await client.call { try await content.upload(for: &spec.app, $0, progress: Self.report(to: progress)) }
+        content = ProjectContent()
+    }
+
     /// Has the cluster check the deploy during the builds. A mistake, such as a missing secret, cancels them.
+    ///
+    /// - Returns: The digests of the pushed images, by name.
     private func buildImages(
         with builder: LocalBuilder,
         target: Task<(tool: ImageTool, platform: String), any Error>,
+        platform: String?,
         progress: @escaping ClusterClient.ProgressHandler
-    ) async throws {
+    ) async throws -> [String: String] {
         let events = EventQueue(progress)
-        try await withThrowingTaskGroup(of: (ProjectBuild, [ProjectBuild.Image])?.self) { group in
+        return try await withThrowingTaskGroup(of: (ProjectBuild, [ProjectBuild.Image])?.self) { group in
             // Somebody may have deployed while a question was open.
             if !isChecked || options.expectedVersion != nil {
                 group.addTask {
@@ -404,7 +454,7 @@ public struct Deployment: Sendable {
                 }
             }
             group.addTask {
-                let (tool, platform) = try await withTaskCancellationHandler {
+                let (tool, usualPlatform) = try await withTaskCancellationHandler {
                     try await target.value
                 } onCancel: {
                     target.cancel()
@@ -414,14 +464,15 @@ public struct Deployment: Sendable {
                     app: name,
                     tool: tool,
                     builder: builder,
-                    platform: platform,
+                    platform: platform ?? usualPlatform,
                     options: options
                 ) { await events.send(.image($0)) }
                 return (build, try await ContextDownloads.with(builds, progress: events.send, build.build))
             }
-            var results: [(ProjectBuild, [ProjectBuild.Image])] = []
-            for try await case let result? in group { results.append(result) }
-            for (build, images) in results { try await build.push(images) }
+            var built: (build: ProjectBuild, images: [ProjectBuild.Image])?
+            for try await case let result? in group { built = result }
+            guard let (build, images) = built else { return [:] }
+            return try await build.push(images)
         }
     }
 

@@ -19,6 +19,19 @@ extension ComposeProject {
         }
     }
 
+    /// The patterns of real paths that match all site files.
+    var siteFilePatterns: [String] {
+        let top = directory.realPath ?? directory
+        return (document.sites?.patterns ?? []).map { top + $0.dropFirst(directory.count) }
+    }
+
+    /// The real path of another site's file, unless Git tracks it. It stands for all, because they share a directory.
+    var foreignSiteFiles: [String] {
+        guard let site = document.site, let sites = document.sites else { return [] }
+        return sites.names.filter { $0 != site }.prefix(1).compactMap { sites.path(of: $0).realPath }
+            .filter { !isTrackedByGit($0) }
+    }
+
     /// Throws if a read-only mount would upload one of the ``foreignEnvFiles``. A writable one asks about untracked files.
     func checkMounts(excluding files: [String]) throws {
         for source in Set(document.contentMounts.map(\.volume.source)).sorted() {
@@ -32,6 +45,10 @@ extension ComposeProject {
 
     /// The question before an app is created, which catches a typo or the wrong cluster.
     var creationRisk: DeployRisk? {
+        if document.site == nil, document.sites?.names.isEmpty == false {
+            let message = "\(app.name) would be a new app that belongs to no site. To deploy the sites, add --sites"
+            return DeployRisk(kind: .newApp, subject: app.name, message: message)
+        }
         let others = document.environments.map(\.name).joined(separator: ", ")
         guard environment != nil || !others.isEmpty else { return nil }
         let message =
@@ -57,9 +74,20 @@ extension ComposeProject {
                 "\(override.name) is usually for development, and \(app.name) does not use it. Name the files to deploy"
             )
         }
-        guard deployed != nil, document.selection != nil else { return }
+        guard let deployed, document.selection != nil else { return }
+        if let site = deployed.site, site.name != document.site {
+            throw StellarError(
+                .alreadyExists,
+                "the app \(app.name) is the site \(site.name) of \(site.project), so this deploy would replace it. "
+                    + "To deploy that site, leave out -p, and add --site \(site.name)"
+            )
+        }
         let (old, new) = (remembered?.environment ?? .production, environment ?? .production)
-        guard old != new, !isSameProject || remembered?.environment != nil else { return }
+        // An app of the same repository can become an environment or a site.
+        guard
+            old != new && remembered?.environment != nil
+                || (old != new || deployed.site?.name != document.site) && !isSameProject
+        else { return }
         let owner =
             remembered?.environment.map { "is the environment \($0) of a project" } ?? "belongs to another project"
         throw StellarError(
@@ -70,16 +98,18 @@ extension ComposeProject {
 
     /// Throws if the app would write to a host directory in which another environment of the project keeps data.
     func checkHostDirectories(with client: ClusterClient) async throws {
-        guard let project = document.composeName, app.services.contains(where: { !$0.dataFolders.isEmpty }) else {
+        guard let base = document.baseName, app.services.contains(where: { !$0.dataFolders.isEmpty }) else {
             return
         }
-        let base = environment?.base(of: project) ?? project
         let plain = Name.app(forProject: base)
-        for name in try await client.apps().knownItems.map(\.name)
-        where name != app.name && (name == plain || name.hasPrefix("\(plain)-")) {
+        for status in try await client.apps().knownItems
+        where status.name != app.name && "\(status.name)-".hasPrefix("\(plain)-") && status.site?.name == document.site
+        {
+            let name = status.name
             guard let other = try await client.existingApp(name)?.definition.decodedSpec else { continue }
             let theirs = FileSelection(of: other)?.environment
-            guard theirs.map({ Name.app(forProject: $0.project(for: base)) }) ?? plain == name else { continue }
+            guard theirs.map({ Name.app(forProject: $0.project(for: base)) }) ?? plain == other.site?.project ?? name
+            else { continue }
             for own in app.services {
                 let neighbors = other.services.filter { own.node == nil || $0.node == nil || own.node == $0.node }
                 let taken = neighbors.flatMap(\.dataFolders)

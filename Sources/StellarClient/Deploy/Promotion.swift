@@ -14,10 +14,9 @@ struct Promotion: Sendable {
 
     /// Replaces the builds of an app with the other environment's images.
     init(from name: String, to app: inout App, of document: AppDocument, client: ClusterClient) async throws {
-        guard let project = document.composeName else {
+        guard let base = document.baseName else {
             throw StellarError(.invalidArgument, "only a compose project has environments to promote from")
         }
-        let base = document.selection?.environment?.base(of: project) ?? project
         source = Name.app(forProject: try ProjectEnvironment(name).project(for: base))
         guard source != app.name else {
             throw StellarError(
@@ -65,17 +64,6 @@ struct Promotion: Sendable {
             } else {
                 app.services[index].image = tested.pinned(to: digest).description
             }
-        }
-    }
-
-    /// Copies the images within the cluster.
-    func copyImages(with client: ClusterClient) async throws {
-        for (tag, image) in copies.sorted(by: { $0.key < $1.key }) {
-            var start = ImagesPushStart()
-            start.name = tag
-            start.copyOf = image
-            var upload = ImageUpload(of: ImageArchive()) { _ in }
-            _ = try await client.call { try await upload.run(start, $0) }
         }
     }
 }

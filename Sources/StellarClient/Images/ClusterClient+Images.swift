@@ -144,6 +144,17 @@ extension ClusterClient {
         }
     }
 
+    /// Gives an app its own copy of another app's pushed image, without sending anything.
+    ///
+    /// - Parameter image: As `NAME:TAG@DIGEST`.
+    func copy(_ image: String, to tag: String) async throws {
+        var start = ImagesPushStart()
+        start.name = tag
+        start.copyOf = image
+        var upload = ImageUpload(of: ImageArchive()) { _ in }
+        _ = try await call { try await upload.run(start, $0) }
+    }
+
     /// Returns the app's pushed images.
     func versions(of name: String, for app: String?) async throws -> PushedVersions {
         let start = ImagesPushStart.with { ($0.name, $0.app) = (name, app ?? "") }

@@ -44,8 +44,9 @@ struct ProjectBuild: Sendable {
         return images
     }
 
-    /// Points the names in the cluster to the images.
-    func push(_ images: [Image]) async throws {
+    /// Points the names in the cluster to the images, and returns their digests by name.
+    func push(_ images: [Image]) async throws -> [String: String] {
+        var digests: [String: String] = [:]
         for image in images {
             for (index, build) in image.builds.enumerated() {
                 var result = try await client.upload(
@@ -57,9 +58,11 @@ struct ProjectBuild: Sendable {
                     progress: progress
                 )
                 if index == 0 { result.sentBytes += image.sentBytes }
+                digests[build.image] = result.digest
                 await progress(.pushed(result))
             }
         }
+        return digests
     }
 
     /// Returns the bytes sent. After a failure, the push tries again and reports the error.

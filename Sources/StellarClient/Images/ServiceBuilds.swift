@@ -58,7 +58,8 @@ struct ServiceBuilds {
         for service in app.services where service.build != nil {
             let isUnnamed = ImageReference(service.image)?.isPushed == true
             localNames[service.name] =
-                isUnnamed ? "\(app.name)-\(service.name):latest" : Self.shortName(of: service.image)
+                isUnnamed
+                ? "\(app.site?.project ?? app.name)-\(service.name):latest" : Self.shortName(of: service.image)
         }
         for (index, service) in app.services.enumerated() {
             guard var settings = service.build else { continue }

@@ -46,9 +46,8 @@ extension ClusterClient {
         removing keys: [String] = [],
         allowingPublicPorts: Bool = false
     ) async throws {
-        if !allowingPublicPorts,
-            let exposed = try await plan(labelingNode: node, setting: labels, removing: keys).exposedServices.nonEmpty
-        {
+        let change = NetworkNodeChange.with { ($0.node, $0.labels, $0.removedKeys) = (node, labels, keys) }
+        if !allowingPublicPorts, let exposed = try await previewPorts(after: change).exposedServices.nonEmpty {
             throw NodeError(
                 .blocked,
                 ["\(node) would make private ports of \(exposed.joined(separator: ", ")) public"],

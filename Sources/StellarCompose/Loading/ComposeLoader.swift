@@ -16,6 +16,7 @@ package struct ComposeLoader {
     package var services: [String] = []
     package var envFiles: [String] = []
     package var projectEnvironment: ProjectEnvironment?
+    package var site: String?
     /// The files that the app was deployed from. They take the place of the default ones.
     package var remembered: FileSelection?
 
@@ -69,10 +70,11 @@ package struct ComposeLoader {
         .model(of: parsed)
         func keys(of section: String) -> [String] { model[key: section]?.objectMembers?.map(\.name) ?? [] }
         return ProjectOutline(
-            app: Name.app(forProject: name),
-            composeName: name,
+            app: Name.app(forProject: withSite(name)),
+            composeName: withSite(name),
             services: Normalizer.serviceSections.flatMap(keys),
-            volumes: keys(of: "volumes")
+            volumes: keys(of: "volumes"),
+            sites: SiteFiles(in: directory, environment: projectEnvironment, files: files)
         )
     }
 
@@ -87,7 +89,26 @@ package struct ComposeLoader {
         var impliedOverride: String?
     }
 
+    private func withSite(_ name: String) -> String { site.map { "\(name)-\($0)" } ?? name }
+
+    /// Reads a site's variables into the context. They can use the project's shared variables, and the other way round.
+    private func read(site: String, context: LoadContext) {
+        let scratch = makeContext()
+        scratch.siteVariables = [SiteFiles.variable: site]
+        let shared = locate(context: scratch)
+        let path = SiteFiles(in: directory(of: shared.paths), environment: projectEnvironment, files: files).path(
+            of: site
+        )
+        let lookup = { (name: String) in scratch.siteVariables[name] }
+        for member in EnvFile.read(path, for: nil, context: context, lookup: lookup, earlier: shared.variables) {
+            context.siteVariables[member.name] = member.node.scalarText
+            context.variableFiles[member.name] = path
+        }
+        context.siteVariables[SiteFiles.variable] = site
+    }
+
     private func locate(context: LoadContext) -> Found {
+        let environment = environment.merging(context.siteVariables) { $1 }
         // A .env file can name the compose files, whose directory can have another .env file.
         let firstDirectory = directory(of: paths.map(absolute))
         let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
@@ -172,6 +193,7 @@ package struct ComposeLoader {
     }
 
     private func load(context: LoadContext) -> ComposeModel {
+        if let site { read(site: site, context: context) }
         let found = locate(context: context)
         var (paths, variables) = (found.paths, found.variables)
         var project = ComposeModel(name: "", directory: directory(of: paths), root: JSONNode(.null))
@@ -208,6 +230,11 @@ package struct ComposeLoader {
             variables: nameVariables(of: found),
             context: context
         )
+        if let site {
+            guard check(site, of: project, context: context) else { return project }
+            project.site = site
+            project.name = withSite(project.name)
+        }
         // The name is not one of the app's settings.
         context.inputs = []
         variables["COMPOSE_PROJECT_NAME"] = project.name
@@ -242,6 +269,17 @@ package struct ComposeLoader {
         return project
     }
 
+    /// Returns false after reporting why a site's name cannot be added to that of the project, which has just been read.
+    private func check(_ site: String, of project: ComposeModel, context: LoadContext) -> Bool {
+        let used = ["COMPOSE_PROJECT_NAME"] + context.inputs.map(\.name).sorted()
+        let problem =
+            used.first { context.siteVariables[$0] != nil }.map {
+                "the project's name must not depend on the site's variable \($0). Stellar adds the site to the name"
+            } ?? SiteFiles.problem(withName: site, project: project.name, environments: project.environments)
+        if let problem { context.fail(problem, at: nil) }
+        return problem == nil
+    }
+
     /// Records which files the project is loaded from.
     private func describe(_ found: Found, in project: inout ComposeModel, context: LoadContext) {
         // Without Git, a compose file in a subdirectory still belongs to the project that the command is run in.
@@ -266,6 +304,7 @@ package struct ComposeLoader {
             let chosen = found.paths.filter { $0 != OverrideFile.path(for: found.paths[0]) }
             return (context.displayName(of: override), chosen.map(context.displayName))
         }
+        project.sites = SiteFiles(in: project.directory, environment: projectEnvironment, files: files)
         project.environments = ProjectEnvironment.all(beside: found.paths[0], among: files.names(in: project.directory))
     }
 

@@ -25,6 +25,9 @@ package struct ComposeModel: Sendable {
     package var impliedOverride: (name: String, files: [String])?
     /// The environments that the project has files for.
     package var environments: [ProjectEnvironment] = []
+    var sites: SiteFiles?
+    /// The site that the project was loaded for. It is the end of ``name``.
+    var site: String?
     package var inputs: [ProjectInput] = []
     /// The file that each of the variables in ``environment`` comes from, if any.
     var variableFiles: [String: String] = [:]

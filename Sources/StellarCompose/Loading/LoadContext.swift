@@ -29,7 +29,11 @@ final class LoadContext {
     private let workingDirectory: String
     let environment: ProjectEnvironment?
     /// The file that each variable for interpolation comes from, if any.
-    private(set) var variableFiles: [String: String] = [:]
+    var variableFiles: [String: String] = [:]
+    /// The site's variables, which win over all others.
+    var siteVariables: [String: String] = [:]
+    /// The files that have been read for interpolation.
+    private(set) var sharedEnvFiles: Set<String> = []
     var inputs: Set<ProjectInput> = []
     private(set) var sources = SourceMap()
     private(set) var diagnostics: [Diagnostic] = []
@@ -189,6 +193,7 @@ final class LoadContext {
         let defaults = defaultEnvFile(in: directory).map { [$0] } ?? []
         var added: [String: String] = [:]
         for path in paths.isEmpty ? defaults : paths {
+            sharedEnvFiles.insert(path)
             for member in EnvFile.read(path, for: place, context: self, lookup: { variables[$0] }, earlier: added) {
                 added[member.name] = member.node.scalarText
                 if variables[member.name] == nil { variableFiles[member.name] = path }

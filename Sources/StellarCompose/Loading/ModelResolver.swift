@@ -121,6 +121,12 @@ struct ModelResolver {
                 )
             }
             members += added
+            // A service that reads the project's variables must see the same values as the compose file.
+            for (name, value) in context.siteVariables.sorted(by: { $0.key < $1.key })
+            where context.sharedEnvFiles.contains(path) {
+                earlier[name] = context.use(name, from: variables)
+                members.append(JSONNode.Member(name, entry.node.with(.string(value)), offset: entry.node.offset))
+            }
         }
         // A name that is unset in `environment` hides the value from a file.
         let environment = origin.node.with(

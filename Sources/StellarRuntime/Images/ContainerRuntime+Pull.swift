@@ -56,18 +56,21 @@ extension ContainerRuntime {
             slowNotice.cancel()
             let digest = target.digest.description
             progress(PullProgress(reference: name, digest: digest, kind: .image, state: .resolved))
-            let image = try await withLease(for: name) { lease in
+            func pull(under lease: String) async throws -> ImageInfo {
                 let store = ContentStore(runtime: self, lease: lease)
                 let puller = Puller(
                     store: store,
                     reference: parsed,
                     origin: registry,
                     options: options,
-                    report: progress
+                    report: progress,
+                    isResumable: parsed.isPushed
                 )
                 let platform = try await puller.pull(target)
                 return try await info(try await record(name, target: target), platform: platform)
             }
+            // A pushed image comes from other nodes, often over a link that fails.
+            let image = try await parsed.isPushed ? withResumableLease(for: name, pull) : withLease(for: name, pull)
             progress(PullProgress(reference: name, digest: digest, kind: .image, state: .done))
             return image
         }

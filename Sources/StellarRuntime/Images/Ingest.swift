@@ -76,7 +76,7 @@ struct Ingest: Sendable {
                 restarts += 1
                 await giveUp()
             } catch {
-                if !(isResumable && isInterruption(error)) { await giveUp() }
+                if !(isResumable && isWorthResuming(error)) { await giveUp() }
                 throw (error as? Failure).map { explain($0) } ?? error
             }
         }

@@ -2,6 +2,7 @@ import FoundationEssentials
 import Logging
 package import NIOCore
 import StellarCore
+import StellarRPC
 import StellarSystem
 import StellarTransfer
 import Synchronization
@@ -14,8 +15,12 @@ package final class LayerDeltas: Sendable {
     private static let chunkSize = 1 << 20
     /// About how much a compressed layer grows when it is decompressed.
     private static let compressionRatio = 3.0
-    /// Limits memory and disk use. One app may take half, and so may sending. Further layers are transferred whole.
-    private static let maximumTransfers = 6
+    /// Limits the memory and disk that receiving uses. One app may take half. Further layers are transferred whole.
+    private static let maximumReceives = 6
+    /// The same for sending. It is higher, because the sites of a wave fetch their layers from one node, and slowly.
+    private static let maximumSends = 16
+    /// How long the part of a layer is kept after its link has failed.
+    private static let partLifetime = Duration.seconds(24 * 3600)
     /// How many images are read to find a base for one with a new name. Few apps build more.
     static let maximumComparedImages = 8
 
@@ -23,6 +28,9 @@ package final class LayerDeltas: Sendable {
     private let directory: String
     /// The domain of each layer that is being received, and nil for each that is being sent.
     private let transfers = Mutex<[String?]>([])
+
+    /// The directories of broken transfers, by domain and digest. There are at most ``maximumReceives``.
+    private let parts = Mutex<[[String]: (home: String, time: ContinuousClock.Instant)]>([:])
 
     /// - Parameter directory: For temporary copies of layers. Anything that a crash has left there is deleted.
     package init(runtime: ContainerRuntime, directory: String) {
@@ -52,12 +60,14 @@ package final class LayerDeltas: Sendable {
             let ratio = size / Double(layers[index].size)
             return max(ratio, 1 / ratio) / (old.offset == index ? 2 : 1)
         }
-        // A much smaller base saves little, and unlike a plain upload, rsync cannot resume.
+        // A much smaller base saves little, and unlike a plain upload, a client's rsync cannot resume.
         let candidates = previous.enumerated().filter { !kept.contains($0.element.digest) && distance($0) < 4 }
         return candidates.min { distance($0) < distance($1) }?.element
     }
 
     /// Receives a layer, and passes all of it to `sink`. Returns false, without calling `sink`, if rsync has failed.
+    ///
+    /// If the link to a distant node fails, this throws, and the next call needs only what has not arrived.
     func read(
         _ layer: Descriptor,
         over base: Descriptor?,
@@ -66,11 +76,26 @@ package final class LayerDeltas: Sendable {
         _ sink: (Data) async throws -> Void
     ) async throws -> Bool {
         var isReceived = false
+        let key = [domain, layer.digest.description]
+        // Only a distant node uses rsync even without a base.
+        let resumes = source.prefersRsync(hasBase: false)
+        func isBrokenLink(_ error: any Error) -> Bool {
+            let code =
+                (error as? StellarError)?.code
+                ?? (error as? RPCError).flatMap { .init(rawValue: Int($0.code.rawValue)) }
+            return resumes && !isReceived && (Task.isCancelled || code == .unavailable || code == .deadlineExceeded)
+        }
         do {
             // The old layer, the new one, and containerd's copy, which is usually on the same disk.
-            try await withFile(for: domain, ofAtMost: 2 * layer.size, room: 4 * layer.size) { path, sandbox in
-                // rsync uses the intact parts of a damaged or truncated base. zstd also reads gzip and plain files.
-                if let base { try? await copy(base.digest, through: "zstd -dcf", to: path, in: sandbox) }
+            try await withFile(for: domain, ofAtMost: 2 * layer.size, room: 4 * layer.size) { home, error in
+                isBrokenLink(error) && keepPart(in: home, as: key)
+            } _: { path, sandbox in
+                if let part = parts.withLock({ $0.removeValue(forKey: key) }) {
+                    try await resume(from: part.home, at: path, in: sandbox)
+                } else if let base {
+                    // rsync uses the intact parts of a damaged or truncated base. zstd also reads gzip and plain files.
+                    try? await copy(base.digest, through: "zstd -dcf", to: path, in: sandbox)
+                }
                 var sandbox = sandbox
                 sandbox.maximumFileSize = layer.size
                 try await source.rsync(layer) {
@@ -84,6 +109,8 @@ package final class LayerDeltas: Sendable {
                 isReceived = true
                 try await read(path, size: layer.size, in: sandbox, sink)
             }
+        } catch  where isBrokenLink(error) && !Task.isCancelled {
+            throw ImageError(.unavailable, "the link failed during the transfer of \(layer.digest)")
         } catch  where !isReceived && !isInterruption(error) {
             runtime.logger.info(
                 "cannot receive a layer with rsync; fetching all of it",
@@ -93,6 +120,36 @@ package final class LayerDeltas: Sendable {
         return isReceived
     }
 
+    /// Returns false if there is no room for another part. Deletes the parts that have expired.
+    private func keepPart(in home: String, as key: [String]) -> Bool {
+        parts.withLock { parts in
+            for (key, part) in parts where .now - part.time > Self.partLifetime {
+                try? FileManager.default.removeItem(atPath: part.home)
+                parts[key] = nil
+            }
+            guard parts.count < Self.maximumReceives, parts[key] == nil else { return false }
+            parts[key] = (home, .now)
+            return true
+        }
+    }
+
+    /// Deletes what a broken transfer has left of a layer that has since arrived.
+    func discardPart(of layer: Descriptor, for domain: String) {
+        guard let part = parts.withLock({ $0.removeValue(forKey: [domain, layer.digest.description]) }) else { return }
+        try? FileManager.default.removeItem(atPath: part.home)
+    }
+
+    /// Makes the base at `path` from what a broken transfer had received, followed by that transfer's own base.
+    private func resume(from home: String, at path: String, in sandbox: Sandbox) async throws {
+        try FileManager.default.moveItem(atPath: home, toPath: "\(path).old")
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        // An rsync that was killed leaves a hidden file instead of the partial one.
+        let script =
+            #"cd "$0.old"; cat \#(LayerRsync.partialDirectory)/layer .layer.* layer > "$0"; cd /; rm -rf "$0.old""#
+        _ = try await sandbox.run("sh", ["-c", script, path], pipes: pipes)
+    }
+
     /// Sends a blob to the rsync of another node.
     package func send(
         _ digest: ContentDigest,
@@ -100,7 +157,9 @@ package final class LayerDeltas: Sendable {
         output: (ByteBuffer) async throws -> Void
     ) async throws {
         let size = try await ContentStore(runtime: runtime).info(digest)?.size ?? 0
-        try await withFile(for: nil, ofAtMost: size, room: size) { path, sandbox in
+        try await withFile(for: nil, ofAtMost: size, room: size) { _, _ in
+            false
+        } _: { path, sandbox in
             try await copy(digest, through: "cat", to: path, in: sandbox)
             try Self.check(
                 await sandbox.relay("rsync", LayerRsync.sending(path), usesChannel: true, input: input, output: output)
@@ -128,15 +187,20 @@ package final class LayerDeltas: Sendable {
     }
 
     /// Runs `body` with an empty temporary file, and a sandbox that contains only that file's directory.
+    ///
+    /// - Parameter keeps: Whether the directory stays after an error.
     private func withFile(
         for domain: String?,
         ofAtMost size: Int64,
         room: Int64,
+        keeps: (_ home: String, any Error) -> Bool,
         _ body: (String, Sandbox) async throws -> Void
     ) async throws {
         try transfers.withLock { transfers in
-            guard transfers.count < Self.maximumTransfers,
-                transfers.count(where: { $0 == domain }) < Self.maximumTransfers / 2
+            let (receives, own) = (transfers.count { $0 != nil }, transfers.count { $0 == domain })
+            guard
+                domain == nil
+                    ? own < Self.maximumSends : receives < Self.maximumReceives && own < Self.maximumReceives / 2
             else {
                 throw StellarError(.resourceExhausted, "too many layers are being transferred")
             }
@@ -156,7 +220,10 @@ package final class LayerDeltas: Sendable {
             }
             try Disk.replace("\(home)/layer", with: "")
             try await body("\(home)/layer", Sandbox(writable: [home], hasCapabilities: false, maximumFileSize: size))
-        } catch { failure = error }
+        } catch {
+            if keeps(home, error) { throw error }
+            failure = error
+        }
         try? await blocking(evenIfCancelled: true) { try FileManager.default.removeItem(atPath: home) }
         if let failure { throw failure }
     }

@@ -50,7 +50,7 @@ extension ContainerRuntime {
                 let result = try await body(id)
                 await shielded { await self.deleteLease(id, collecting: false) }
                 return result
-            } catch  where !isInterruption(error) {
+            } catch  where !isWorthResuming(error) {
                 await shielded { await self.deleteLease(id, collecting: true) }
                 throw error
             }
@@ -115,3 +115,8 @@ extension ContainerRuntime {
 
 /// Whether a push failed because its client went away, and not because of the image or the node.
 func isInterruption(_ error: any Error) -> Bool { Task.isCancelled || (error as? ImageError)?.kind == .interrupted }
+
+/// Whether a transfer failed because its source went away, so that the bytes received so far are still good.
+func isWorthResuming(_ error: any Error) -> Bool {
+    isInterruption(error) || [.unavailable, .notFound].contains((error as? ImageError)?.kind)
+}

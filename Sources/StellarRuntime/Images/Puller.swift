@@ -163,6 +163,7 @@ struct Puller: Sendable {
                 if try await !isAvailable(descriptor) { try await verify(descriptor, kind, at: source) }
                 try await take(descriptor, kind)
             }
+            if allowsDelta(descriptor) { options.deltas?.discardPart(of: descriptor, for: reference.domain) }
             note(kind, descriptor, outcome == .existed ? .exists : .downloaded, descriptor.size)
         }
         guard let peers = options.peers, try await !isAvailable(descriptor) else { return try await attempt(origin) }

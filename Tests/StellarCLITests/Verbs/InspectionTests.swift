@@ -62,11 +62,8 @@ struct InspectionTests {
     }
 
     @Test func aFailedJobIsNotCountedAsAReplica() throws {
-        let file =
-            #"{"name": "shop", "services": [{"name": "web", "image": "i"}, {"name": "sync", "image": "i", "job": {}}]}"#
         var app = ApplicationApp()
-        app.definition = ApplicationCreateRequest(try AppFile.parse(file))
-        app.services = [Self.container("shop.sync.0") { $0.status.state = "failed" }]
+        app.services = [Self.container("shop.sync.0") { ($0.status.state, $0.isJob) = ("failed", true) }]
         #expect(app.statusSummary == "idle, 1 job failed")
         app.services.append(Self.container("shop.web.0") { $0.status.state = "running" })
         #expect(app.statusSummary == "running, 1 job failed")

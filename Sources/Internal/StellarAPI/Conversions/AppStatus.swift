@@ -8,6 +8,11 @@ extension ApplicationApp {
         return services.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
     }
 
+    package var site: Site? {
+        let pairs = labels.map { $0.split(separator: "=", maxSplits: 1).map(String.init) }.filter { $0.count == 2 }
+        return Site(app: name, labels: Labels(Dictionary(pairs.map { ($0[0], $0[1]) }) { first, _ in first }))
+    }
+
     /// The sorted names of the services that have replicas. The API's `services` has one entry for each replica.
     package var serviceNames: [String] { Set(services.map { ContainerID($0.name)?.service ?? $0.name }).sorted() }
 

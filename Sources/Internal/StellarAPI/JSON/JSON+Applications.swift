@@ -11,7 +11,7 @@ extension ApplicationApp: JSONMessage {
             "services": serviceNames, "ready_replicas": Int64(serving.count(where: \.isReady)),
             "desired_replicas": Int64(serving.count), "urls": urls(at: nil), "last_seen": lastSeen,
             "replicas": services,
-            "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
+            "labels": LabelObject(labels), "site": site, "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "waiting_for_node": waitingForNode ? true : nil,
             "failure": hasFailure ? failure : nil, "image_updates": imageUpdates,
             "recent_errors": recentErrors.unlessZero, "recent_requests": recentRequests.unlessZero,
@@ -22,6 +22,10 @@ extension ApplicationApp: JSONMessage {
     package var definitionInFileForm: JSONNode? {
         definition.decodedSpec.map(AppFile.node(of:))
     }
+}
+
+extension Site: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "project": project, "deploy": deploy] }
 }
 
 /// The result of `sctl why`: the sentences, and the states that they explain.

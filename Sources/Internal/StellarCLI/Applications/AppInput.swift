@@ -53,6 +53,7 @@ struct AppInput: ParsableArguments {
             envFiles: envFile,
             environment: environment
         )
+        options.site = LeadingOptions.current.projectOptions.site
         options.services = services
         options.pipes = PipeContents()
         // A pipe has no lasting path, so it is allowed only for this command.

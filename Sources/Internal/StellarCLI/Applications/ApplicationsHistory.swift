@@ -84,11 +84,13 @@ struct ApplicationsRollback: AppVerb {
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version
               sctl rollback shop 3  # Roll back to version 3
+              sctl rollback --sites 20270105-153012  # Undo this deploy where it runs
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
+    @OptionGroup var sites: SitesOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
     @OptionGroup var allow: AllowOption
@@ -119,6 +121,7 @@ struct ApplicationsRollback: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
+        if let sites = LeadingOptions.current.sites { return try await rollBack(sites: sites, with: client) }
         let resolver = try resolver(project)
         // In a project, `sctl rollback 3` names a version, unless an app has that name.
         var isVersion = false
@@ -161,6 +164,10 @@ struct ApplicationsRollback: AppVerb {
                 "to restore the data from before the last deploy too: \(Remedy("rollback", app, "--with-data"))"
             )
         }
+        try confirmMigratedData()
+    }
+
+    func confirmMigratedData() throws {
         guard console.isInteractive else {
             throw Failure("nothing was rolled back; if the old version can read the data, add --yes", status: .conflict)
         }

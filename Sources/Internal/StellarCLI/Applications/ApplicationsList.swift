@@ -16,13 +16,18 @@ struct ApplicationsList: AppVerb {
             last known to be alive. READY counts the replicas that run and pass their health checks, without jobs. \
             The share of errors is that of the requests in the last five minutes that got a status of 500 or above. \
             To list replicas, use 'sctl ps'.
+
+            The sites of each project get a table of their own. DEPLOY is the ID of the deploy that last changed the site.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run(with client: ClusterClient) async throws {
-        let list = try await client.query { try await $0.application.list(.init()).gathered }
+        var list = try await client.query { try await $0.application.list(.init()).gathered }
+        if let names = LeadingOptions.current.sites {
+            list.items.removeAll { app in !(app.site.map { names.isEmpty || names.contains($0.name) } ?? false) }
+        }
         let apps = list.items
         let needsPorts = globals.output == .table && apps.contains { !Self.url(of: $0, proxy: nil).isEmpty }
         let proxy = needsPorts ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
@@ -42,6 +47,29 @@ struct ApplicationsList: AppVerb {
     /// SERVICES counts the services that have replicas. STATUS is `running` if all replicas are ready, and
     /// empty if the daemon reports no status. LAST SEEN is the oldest last-seen time among the app's nodes.
     static func table(_ apps: [ApplicationApp], proxy: ProxyStatusResponse? = nil, now: Int64) -> String {
+        let projects = Dictionary(grouping: apps) { $0.site?.project }
+        let others = projects[nil] ?? (apps.isEmpty ? [] : nil)
+        let sites = projects.keys.compactMap(\.self).sorted().map { project in
+            var table = Table(["SITE", "DEPLOY", "STATUS", "LAST SEEN", "READY", "URL"], minimumWidth: 0)
+            for app in projects[project] ?? [] {
+                let deploy = (app.site?.deploy ?? "-") + (app.waitingForNode ? " (pending)" : "")
+                let hasRolledBack = !app.updating && app.failure.outcome == .rolledBack
+                let status = app.statusSummary + (hasRolledBack ? ", rolled back" : "")
+                table.add(
+                    app.site?.name ?? "",
+                    deploy,
+                    status,
+                    lastSeen(app, now: now),
+                    ready(app),
+                    url(of: app, proxy: proxy)
+                )
+            }
+            return "Sites of \(project.singleLine):\n\(table.text)"
+        }
+        return ((others.map { [appTable($0, proxy: proxy, now: now)] } ?? []) + sites).joined(separator: "\n")
+    }
+
+    private static func appTable(_ apps: [ApplicationApp], proxy: ProxyStatusResponse?, now: Int64) -> String {
         // The first two columns keep the widths that they have in the original.
         var table = Table(
             ["NAME             ", "SERVICES         ", "STATUS", "LAST SEEN", "READY", "URL"],

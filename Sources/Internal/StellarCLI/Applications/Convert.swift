@@ -46,6 +46,7 @@ struct Convert: Verb {
     var names: [String] = []
 
     func run() async throws {
+        _ = try LeadingOptions.current.optionsOfOneApp()
         for project in try input.options(enabling: names, console: console).projects(console: console) {
             for advice in project.advice { console.note(advice.text.singleLine) }
             let spec = try project.document.validated().selecting(names, composeName: project.document.composeName)

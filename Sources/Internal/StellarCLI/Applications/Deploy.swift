@@ -19,11 +19,13 @@ struct Deploy: Verb {
               sctl deploy web                    # Only web and its dependencies
               sctl deploy --environment staging  # Deploy the app PROJECT-staging
               sctl deploy --environment production --promote staging
+              sctl deploy --sites                # One app for each sites/NAME.env
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var input: AppInput
+    @OptionGroup var sites: SitesOption
     @OptionGroup var up: UpOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
@@ -141,6 +143,9 @@ struct Deploy: Verb {
     /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
     ///   replicas of a new app.
     func deploy(likeOriginal: Bool) async throws {
+        if let sites = LeadingOptions.current.sites {
+            return try await withOneConnection { try await deploy(toSites: sites, with: $0) }
+        }
         var options = try input.options(enabling: up.services, console: console)
         let drafts = options.drafts
         var command = self
@@ -250,7 +255,7 @@ struct Deploy: Verb {
         return noBuild ? nil : LocalBuilder(writesToStandardError: !globals.quiet && (verbose || isWatched))
     }
 
-    private var deployOptions: DeployOptions {
+    var deployOptions: DeployOptions {
         var options = DeployOptions(builder: builder)
         up.apply(to: &options)
         options.expectedVersion = ifVersion

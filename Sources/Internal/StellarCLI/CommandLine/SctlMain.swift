@@ -108,9 +108,7 @@ package enum SctlMain {
         var endpoint: StellarEndpoint?
         do {
             var command = try parse()
-            if LeadingOptions.current.environment != nil, !LeadingOptions.actsOnProject(path) {
-                throw ValidationError("this command is not about one project, so it takes no --environment")
-            }
+            try LeadingOptions.current.check(path: path)
             let globals = (command as? any Verb)?.globals
             style = globals?.style
             if let globals { console.remedies.cluster = globals.clusterArguments }

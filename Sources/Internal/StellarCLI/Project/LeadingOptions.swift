@@ -1,3 +1,4 @@
+import ArgumentParser
 import StellarCompose
 
 /// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
@@ -9,6 +10,8 @@ struct LeadingOptions: Equatable {
 
     var name: String?
     var environment: String?
+    /// The values of `--site`; empty for `--sites`, and nil without either.
+    var sites: [String]?
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
@@ -18,22 +21,39 @@ struct LeadingOptions: Equatable {
     var cluster: [String] = []
 
     var projectOptions: ComposeProject.Options {
-        ComposeProject.Options(
+        var options = ComposeProject.Options(
             files: files,
             name: name,
             profiles: profiles,
             envFiles: envFiles,
             environment: environment
         )
+        options.site = sites?.count == 1 ? sites?.first : nil
+        return options
+    }
+
+    /// The ``projectOptions`` of a command that cannot cover several sites.
+    func optionsOfOneApp() throws -> ComposeProject.Options {
+        guard sites?.count ?? 1 == 1 else { throw ValidationError("this command acts on one site; use --site NAME") }
+        return projectOptions
+    }
+
+    /// Throws if the command at a path would ignore one of the options.
+    func check(path: [String]) throws {
+        if !Self.actsOnProject(path), let flag = environment != nil ? "--environment" : sites != nil ? "sites" : nil {
+            throw ValidationError("this command is not about one project, so it takes no \(flag)")
+        }
+        if sites?.contains("") == true { throw ValidationError("the site's name is empty") }
     }
 
     /// The options that select the project, as arguments.
     var project: [String] {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("--environment", environment.map { [$0] } ?? []), ("-f", files),
-            ("--env-file", envFiles), ("--profile", profiles),
+            ("--env-file", envFiles), ("--profile", profiles), ("--site", sites ?? []),
         ]
-        return options.flatMap { flag, values in values.flatMap { [flag, $0] } } + trailing
+        return options.flatMap { flag, values in values.flatMap { [flag, $0] } } + (sites == [] ? ["--sites"] : [])
+            + trailing
     }
 
     /// After these commands, the options mean the same as before them.
@@ -50,11 +70,11 @@ struct LeadingOptions: Equatable {
             || !others.contains { path.starts(with: $0.split(separator: " ").map(String.init)) }
     }
 
-    private enum Kind: Sendable { case name, environment, file, envFile, profile }
+    private enum Kind: Sendable { case name, environment, site, file, envFile, profile }
 
     private static let kinds: [String: Kind] = [
         "-p": .name, "--project-name": .name, "-f": .file, "--file": .file,
-        "--env-file": .envFile, "--profile": .profile, "--environment": .environment,
+        "--env-file": .envFile, "--profile": .profile, "--environment": .environment, "--site": .site,
     ]
 
     /// The spellings of the options, each of which takes a value.
@@ -74,6 +94,11 @@ struct LeadingOptions: Equatable {
                 index += 1
                 continue
             }
+            guard word != "--sites" else {
+                options.sites = options.sites ?? []
+                arguments.remove(at: index)
+                continue
+            }
             let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             let next = arguments.dropFirst(index + 1).prefix(1).first { $0 == "-" || !$0.hasPrefix("-") }
             // The parser reports a missing value.
@@ -82,8 +107,9 @@ struct LeadingOptions: Equatable {
                 continue
             }
             let flag = parts[0]
-            // No command has another meaning for --environment.
-            if let kind = kinds[flag], command == nil || kind == .environment && !deployCommands.contains(command ?? "")
+            // No command has another meaning for --environment or --site.
+            if let kind = kinds[flag],
+                command == nil || kind == .site || kind == .environment && !deployCommands.contains(command ?? "")
             {
                 options.add(value, as: kind)
                 arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
@@ -110,6 +136,9 @@ struct LeadingOptions: Equatable {
         switch kind {
         case .name: name = value
         case .environment: environment = value
+        // An unset shell variable must not select all sites.
+        case .site:
+            sites = (sites ?? []) + value.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
         case .file: files.append(value)
         case .envFile: envFiles.append(value)
         case .profile: profiles.append(value)

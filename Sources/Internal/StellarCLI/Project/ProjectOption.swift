@@ -21,19 +21,20 @@ struct ProjectOption: ParsableArguments {
     /// Finds the project, and says whether `-p` or `--environment` named it. A broken project is an error only if an option selected it.
     static func load(
         named name: String?,
-        options: ComposeProject.Options = LeadingOptions.current.projectOptions
+        options: ComposeProject.Options? = nil
     ) throws -> (project: ProjectOutline, isNamed: Bool) {
-        var options = options
+        var options = try options ?? LeadingOptions.current.optionsOfOneApp()
         options.name = name ?? options.name
         // An unset shell variable must not select this directory's project.
         guard options.name != "" else { throw ValidationError("the project name is empty") }
         let project = ProjectOutline.load(in: ".", options: options)
-        let isNamed = options.name != nil || options.environment != nil
+        let isNamed = options.name != nil || options.environment != nil || options.site != nil
         if let problem = project.problem, isNamed || !options.files.isEmpty || !options.chosenEnvFiles.isEmpty {
             throw Failure(problem.diagnostics)
         }
-        guard project.app != nil || options.environment == nil else {
-            throw Failure("--environment needs a project. Run the command in its directory, or add -p NAME")
+        guard project.app != nil || options.environment == nil && options.site == nil else {
+            let flag = options.site == nil ? "--environment" : "--site"
+            throw Failure("\(flag) needs a project. Run the command in its directory, or add -p NAME")
         }
         return (project, isNamed)
     }
@@ -48,6 +49,9 @@ struct ProjectScope: ParsableArguments {
 
     func validate() throws {
         if allApps, project.projectName != nil { throw ValidationError("use either -p or --all-apps, not both") }
+        if allApps, LeadingOptions.current.sites != nil {
+            throw ValidationError("use either sites or --all-apps, not both")
+        }
     }
 }
 
@@ -84,6 +88,9 @@ extension Verb {
         read: ([String]) async throws -> Result
     ) async throws -> Result? {
         guard !scope.allApps else { return try await read(names) }
+        if let targets = try await targetsAtSites(names, of: scope.project, resolve: resolve) {
+            return try await read(targets)
+        }
         let resolver = try resolver(scope.project)
         guard names.isEmpty, let app = resolver.project.app else {
             if names.isEmpty { resolver.noteProblem() }
@@ -95,7 +102,9 @@ extension Verb {
             return try await read([app])
         } catch  where Failure(error, endpoint: nil).status == .notFound {
             guard try await resolver.deployedServices(app) == nil else { throw error }
-            console.note("\(app) is not deployed. To cover the whole cluster, add --all-apps.")
+            let hasSites = resolver.project.sites?.names.isEmpty == false
+            let advice = hasSites ? "its sites, add --sites" : "the whole cluster, add --all-apps"
+            console.note("\(app) is not deployed. To cover \(advice).")
             return nil
         }
     }
@@ -103,7 +112,11 @@ extension Verb {
     /// Returns the resolver for the project that the options, the environment and the current directory select.
     func resolver(_ option: ProjectOption?) throws -> NameResolver {
         let (project, isNamed) = try ProjectOption.load(named: option?.projectName)
-        return NameResolver(project: project, isNamed: isNamed, cluster: try globals.endpoint().clusterName) { name in
+        return try resolver(for: project, isNamed: isNamed)
+    }
+
+    func resolver(for project: ProjectOutline, isNamed: Bool) throws -> NameResolver {
+        NameResolver(project: project, isNamed: isNamed, cluster: try globals.endpoint().clusterName) { name in
             do {
                 guard let app = try await withCluster(nil, { try await $0.existingApp(name) }) else { return nil }
                 return app.definition.decodedSpec?.services.map(\.name)

@@ -27,6 +27,7 @@ struct Logs: AppVerb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
+    @OptionGroup var sites: SitesOption
     @OptionGroup var replica: ReplicaIndexOption
 
     @OptionGroup var wanted: LogOptions
@@ -59,8 +60,9 @@ struct Logs: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
-        let names = try await resolver(project).targets(names, for: .read).map(replica.applied)
-        try await show(names, with: client)
+        var targets = try await targetsAtSites(names, of: project)
+        if targets == nil { targets = try await resolver(project).targets(names, for: .read) }
+        try await show((targets ?? []).map(replica.applied), with: client)
     }
 
     func show(_ names: [String], with client: ClusterClient) async throws {

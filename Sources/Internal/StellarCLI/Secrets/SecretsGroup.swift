@@ -28,8 +28,8 @@ struct SecretNameArgument: ParsableArguments {
     @OptionGroup var project: ProjectOption
 
     mutating func validate() throws {
-        let environment = LeadingOptions.current.environment
-        if !name.contains(".") || environment != nil,
+        let leading = LeadingOptions.current
+        if !name.contains(".") || leading.environment != nil || leading.sites != nil,
             let app = try ProjectOption.load(named: project.projectName).project.app
         {
             if !name.contains(".") { name = "\(app).\(name)" }

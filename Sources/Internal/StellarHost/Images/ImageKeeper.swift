@@ -216,8 +216,8 @@ package final class ImageKeeper: PullSettings {
         // Older versions are not copied again, because this node may have removed them for lack of space.
         let pushed = Set(undeployedImages() + essentialUsage().pushed)
         // All versions of an image are on the same nodes, where they share layers.
-        let wanted = Dictionary(grouping: pushed, by: \.repository)
-            .filter { nodes.ranked(for: $0.key).prefix(Self.copies).contains(where: \.isSelf) }.flatMap(\.value)
+        let wanted = Dictionary(grouping: pushed, by: \.repository).values
+            .filter { nodes.keepers(of: $0[0]).prefix(Self.copies).contains(where: \.isSelf) }.joined()
         guard !wanted.isEmpty else { return }
         let present = Set(try await runtime.images(withSizes: false).map(\.name))
         var failure: (any Error)?
@@ -396,4 +396,17 @@ package final class ImageKeeper: PullSettings {
             return isSuperseded ? !essential.pins(name) : essential.users(of: name).isEmpty
         }
     }
+}
+
+extension [NodeView] {
+    /// The nodes that may keep copies of an image, whether or not they are up.
+    ///
+    /// A site fetches its images when its turn comes, and must not spend its link on those of other sites.
+    func candidates(toKeep image: ImageReference) -> [NodeView] {
+        let isOfSite = contains { $0.labels[Site.nodeLabel].map { image.owner?.hasSuffix("-\($0)") == true } ?? false }
+        return (isOfSite ? filter { $0.labels[Site.nodeLabel] == nil }.nonEmpty : nil) ?? self
+    }
+
+    /// The available nodes that may keep copies of an image, in order of preference.
+    func keepers(of image: ImageReference) -> [NodeView] { candidates(toKeep: image).ranked(for: image.repository) }
 }

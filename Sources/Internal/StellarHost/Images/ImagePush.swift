@@ -44,7 +44,10 @@ package final class ImagePush: ContentSource {
         var image = tag.pinned(to: start.digest)
         let isAdmin = requester.isAdmin
         var options = PullOptions(platforms: exchange.platforms)
-        options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
+        // The original of a copy is on this node.
+        if original == nil {
+            options.peers = PeerContent(exchange: exchange, image: tag, domain: isAdmin ? "" : tag.domain)
+        }
         options.makeRoom = { [keeper] in try await keeper.makeRoom(forLayers: $0) }
         if start.supportsRsync {
             options.deltas = exchange.deltas
@@ -130,7 +133,7 @@ package final class ImagePush: ContentSource {
 
     /// - Returns: the node with the second copy; nil if the cluster has only this node.
     private func makeSecondCopy(of image: ImageReference) async throws -> String? {
-        let nodes = await cluster.nodes()
+        let nodes = await cluster.nodes().candidates(toKeep: image)
         var failure = nodes.first { !$0.isSelf && $0.belongs }.map { StellarError(.unavailable, $0.standing) }
         for node in nodes.ranked(for: image.repository).filter({ !$0.isSelf }).prefix(3) {
             do {

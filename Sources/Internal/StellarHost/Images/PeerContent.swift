@@ -110,13 +110,19 @@ final class PeerContent: ImagePeers {
 
     /// The nodes that have a blob, nearest first, and otherwise in an order that spreads the load over them.
     private func holders(of digest: ContentDigest, isLastResort: Bool) async -> [NodeView] {
-        let all = await cluster.nodes().filter(\.isReachable)
+        let nodes = await cluster.nodes()
+        let all = nodes.filter(\.isReachable)
+        // Another site's link is only a last resort.
+        let site = nodes.first?.labels[Site.nodeLabel]
+        let likely = candidates(
+            among: all.filter { !$0.distance.isDistant || $0.labels[Site.nodeLabel] ?? site == site }
+        )
         var request = PeerBlob()
         request.digest = digest.description
         request.domain = domain
         let limit = isLastResort ? Self.lookupLimit * 5 : Self.lookupLimit
         let found = await withTaskGroup(of: NodeView?.self) { [request] group in
-            for node in isLastResort ? all : candidates(among: all) {
+            for node in isLastResort ? all : likely {
                 group.addTask { await self.call(node, limit: limit) { try await $0.find(request) }.map { node } }
             }
             return await group.reduce(into: []) { $0 += [$1].compactMap(\.self) }

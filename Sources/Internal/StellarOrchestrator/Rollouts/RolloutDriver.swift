@@ -11,7 +11,16 @@ struct RolloutDriver {
     struct Watcher: Sendable {
         var command: AppCommand
         var progress: ProgressHandler
+
+        /// What becomes of the command after the user has stopped waiting for a node.
+        var outlook: String {
+            command.isRollback
+                ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
+                : "The deploy continues when the node is back, and rolls back if it fails then. To cancel it: \(Remedy("rollback", command.app))"
+        }
     }
+
+    private static let linkRetryDelay = Duration.seconds(5)
 
     private let name: String
     private let command: AppVersion.Write
@@ -31,6 +40,8 @@ struct RolloutDriver {
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
+    /// Whether the app's nodes are known to have had their chance to get the new images.
+    private var hasImages = false
     /// Whether this driver has seen the rollout fail.
     private var hasAborted = false
     /// The last progress message of each staged service that is waiting.
@@ -58,6 +69,7 @@ struct RolloutDriver {
 
     private mutating func run(wokenBy alarm: Alarm) async throws {
         while let (desired, version) = try await dispatchLatest() {
+            guard try await isReadyToJudge(desired, version) else { continue }
             // A postponed replica counts again if it is the last reachable one of its service.
             let tested = Set(await monitor.reachable(awaited).map(\.id.service))
             deferred = deferred.filter { tested.contains($0.key.service) }
@@ -70,6 +82,51 @@ struct RolloutDriver {
                 try await advance(desired, version, replicas, alarm)
             }
         }
+    }
+
+    /// Waits while all of the app's nodes are unreachable, or cannot get the new images. Neither says anything about the
+    /// release, and nodes that are cut off judge it themselves.
+    ///
+    /// - Returns: false if it has waited, so that the state may have changed.
+    private mutating func isReadyToJudge(_ desired: DesiredApp, _ version: AppVersion) async throws -> Bool {
+        guard desired.isUndecided else { return true }
+        let all = await context.nodes()
+        guard !desired.isWaitingForAllNodes(available: all.availableIDs) else {
+            hasImages = false
+            try await wait(forNodesOf: desired.placedServices, in: desired, version)
+            return false
+        }
+        let own = Set(desired.assignment.entries.map(\.node))
+        let nodes = all.filter { $0.isAvailable && own.contains($0.id) }
+        // A command has just pulled the images, unless a slow link has broken meanwhile.
+        guard !hasImages, watcher == nil || nodes.allSatisfy(\.distance.isDistant) else { return true }
+        let (context, name, progress) = (context, name, progress)
+        let problem: String? = try await race {
+            try await context.scheduler.supplyImages(of: desired, to: nodes, progress)
+        } against: {
+            // A newer command must not wait for a long transfer.
+            while context.cache.current.versions[name]?.command == version.command {
+                try await context.clock.sleep(for: RolloutMonitor.period)
+            }
+            return "the app has changed"
+        }
+        hasImages = problem == nil
+        if let problem, context.cache.current.versions[name] == version {
+            try await waitForLink(because: "its images have not arrived: \(problem)")
+        }
+        monitor = RolloutMonitor(context: context, progress: progress)
+        lastStageProgress = context.clock.now
+        // A replica that lacked its image must be started again before it is judged.
+        if hasImages, watcher == nil, !failures.isEmpty { dispatched = nil }
+        return false
+    }
+
+    /// Pauses before the next try. A user does not wait for that, and the ``RolloutController`` then takes over.
+    private func waitForLink(because reason: String) async throws {
+        if let watcher {
+            throw AppError(outcome: .waitingForNode, "\(name) is waiting, because \(reason). \(watcher.outlook)")
+        }
+        try await context.clock.sleep(for: Self.linkRetryDelay)
     }
 
     /// The first of ``failures`` that counts. The monitor judges a replica that may have exited for lack of a dependency.
@@ -253,13 +310,9 @@ struct RolloutDriver {
             return try await context.clock.sleep(for: RolloutMonitor.period)
         }
         if let watcher {
-            let next =
-                watcher.command.isRollback
-                ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
-                : "The deploy continues when the node is back, and rolls back if it fails then. To cancel it: \(Remedy("rollback", name))"
             throw AppError(
                 outcome: .waitingForNode,
-                "\(desired.absence(of: services.min() ?? "", among: nodes)). \(next)"
+                "\(desired.absence(of: services.min() ?? "", among: nodes)). \(watcher.outlook)"
             )
         }
         repeat {
@@ -399,6 +452,12 @@ struct RolloutDriver {
     /// Collects the evidence for an ending, and stores the result.
     private mutating func end(_ ending: DeployEnding, _ version: AppVersion) async throws {
         var ending = ending
+        // A link can break long before gossip notices, and makes a replica look as if it had stopped answering.
+        if ending.desired.isUndecided,
+            await context.scheduler.isSilent(Set(ending.desired.assignment.entries.map(\.node)))
+        {
+            return try await waitForLink(because: "none of its nodes responds")
+        }
         await ending.collectEvidence(context)
         // If nothing else speaks against a rollback, let the replicas that may be migrating become ready or fail.
         let start = context.clock.now
@@ -481,4 +540,11 @@ extension DeployEnding {
             }
         }
     }
+}
+
+extension DesiredApp {
+    /// Whether a deploy or a requested rollback is in progress, and has not failed.
+    fileprivate var isUndecided: Bool { rollout?.phase == .starting || rollout?.update != nil }
+
+    fileprivate var placedServices: Set<String> { Set(assignment.entries.map(\.slot.service)) }
 }

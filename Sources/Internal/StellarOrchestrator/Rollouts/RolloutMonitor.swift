@@ -218,7 +218,7 @@ struct RolloutMonitor {
         var evidence = RolloutEvidence(
             desired: desired,
             changed: Set(changed.map(\.id.service)).filter(desired.changesContainers),
-            nodes: await context.nodes(),
+            nodes: await context.nodes().withoutSites(otherThan: desired.app.site?.name),
             unconfirmed: unconfirmed
         )
         // A node may have left or returned during the requests.

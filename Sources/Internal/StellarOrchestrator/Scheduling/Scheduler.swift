@@ -152,9 +152,45 @@ struct Scheduler {
         // the image declares.
         let known = Set(nodes.flatMap { plan.images(on: $0.id) }.map(\.service.image)).union(desired.imageVolumes.keys)
         let extra = plan.nodes.flatMap(plan.images(on:)).filter { !known.contains($0.service.image) }
-        return try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
+        let platforms = Set(plan.nodes.compactMap { context.store.capacity(of: $0)?.platform })
+        let inspector =
+            nodes.first { platforms.contains(context.store.capacity(of: $0.id)?.platform ?? "") } ?? nodes.first
+        return try await pull(on: nodes, progress) { plan.images(on: $0) + ($0 == inspector?.id ? extra : []) }
+    }
+
+    /// Pulls the images of a rollout on nodes that may have missed its start.
+    ///
+    /// - Returns: why none of the nodes that need images can get them now; nil if one can, or if waiting would not help.
+    func supplyImages(
+        of desired: DesiredApp,
+        to nodes: [NodeView],
+        _ progress: @escaping ProgressHandler
+    ) async throws -> String? {
+        let plan = AppPlan(from: nil, to: desired.rolledOut)
+        let isNodeMissing = await !context.members().allSatisfy(\.isAvailable)
+        let results = try await pull(on: nodes, progress, images: plan.images(on:))
+        let reasons = results.compactMap { _, result -> String? in
+            switch result {
+            case .done: return nil
+            case .unavailable(let error): return error.isOutage ? error.message : nil
+            case .failed(let failure):
+                let isPushed = desired.app.service(named: failure.id.service).flatMap { ImageReference($0.image) }?
+                    .isPushed
+                let mayReturn = failure.code == .notFound && isNodeMissing && isPushed == true
+                return mayReturn || StellarError(failure.code, "").isOutage ? failure.reason : nil
+            }
+        }
+        return reasons.count == results.count ? reasons.first : nil
+    }
+
+    private func pull(
+        on nodes: [NodeView],
+        _ progress: @escaping ProgressHandler,
+        images: (_ node: String) -> [Slot]
+    ) async throws -> [(node: String, result: Pull)] {
+        try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
             for node in nodes {
-                let images = plan.images(on: node.id) + (node.id == nodes.first?.id ? extra : [])
+                let images = images(node.id)
                 guard !images.isEmpty else { continue }
                 group.addTask {
                     do {
@@ -195,6 +231,15 @@ struct Scheduler {
             }
         }
         return failures
+    }
+
+    /// Whether gossip still reports some of these nodes as reachable, although none of them responds.
+    func isSilent(_ ids: Set<String>) async -> Bool {
+        let nodes = await context.nodes().filter { ids.contains($0.id) && $0.isAvailable }
+        guard !nodes.isEmpty, !nodes.contains(where: \.isSelf) else { return false }
+        // Twice, because one request can be lost on a poor link.
+        for _ in 0..<2 where await silent(nodes).count < nodes.count { return false }
+        return true
     }
 
     private func silent(_ nodes: [NodeView]) async -> [String] {

@@ -25,12 +25,26 @@ extension DesiredApp {
         } else {
             group = Placement.group(of: app, inputs.placement, keeping: Assignment()) ?? NodeGroups.main
         }
-        assignment = try place(app, inputs.placement, keeping: previous?.assignment ?? Assignment())
+        assignment = try placeAtSite(inputs.placement, keeping: previous?.assignment ?? Assignment())
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
             }
         }
         countGlobalReplicas()
+    }
+
+    /// Places the app. If it belongs to a site that is offline, its new replicas wait for that site's nodes.
+    private func placeAtSite(_ input: PlacementInput, keeping previous: Assignment) throws -> Assignment {
+        var input = input
+        func isAtSite(_ node: Node) -> Bool {
+            app.site.map { $0.name == node.labels[Site.nodeLabel] } == true && node.group != NodeGroups.pending
+        }
+        if !input.nodes.contains(where: isAtSite) {
+            let offline = input.unavailable.filter { isAtSite($0) && !input.cordoned.contains($0.id) }
+            input.nodes += offline
+            input.unavailable.removeAll(where: offline.contains)
+        }
+        return try place(app, input, keeping: previous)
     }
 
     /// The service that `sctl scale NAME` refers to. `NAME` may be just the app if it has one service.

@@ -16,8 +16,18 @@ extension DesiredApp {
         if !isRollback { try checkStepsCanRun(after: previous) }
         let isFirst = previous == nil || previous?.rollout?.isFirstStart == true
         let phase: Rollout.Phase = isFirst ? .starting : .updating(Rollout.Update(isRollback: isRollback))
-        let first = try (previous.map { rollout(from: $0, phase) } ?? self)
-            .staged(after: previous, phase, extent: extent).nextBatch(input, isFirst: true)
+        let started = previous.map { rollout(from: $0, phase) } ?? self
+        func batch(holdsAll: Bool) throws -> DesiredApp {
+            try started.staged(after: previous, phase, extent: extent, holdsAll: holdsAll).nextBatch(
+                input,
+                isFirst: true
+            )
+        }
+        var first = try batch(holdsAll: false)
+        // The nodes have not pulled the new images. The old version must keep running until they have.
+        if first.canRollBack, first.isWaitingForAllNodes(available: input.cordoned.union(input.nodes.map(\.id))) {
+            first = try batch(holdsAll: true)
+        }
         guard first.rollout != nil else { return first }
         // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
         // rolling update and replace all replicas at once.
@@ -147,8 +157,19 @@ extension DesiredApp {
 
     /// Whether a deploy cannot go on, because a service that it changes has no replica on a reachable node.
     package func isWaitingForNode(available: Set<String>) -> Bool {
-        canRollBack
+        guard rollout?.phase != .starting else { return isCutOff(from: available) }
+        return canRollBack
             && app.services.contains { isAbsent($0.name, available: available) && changesContainers(of: $0.name) }
+    }
+
+    /// Whether a deploy waits, and none of the app's nodes is reachable. They may be finishing it by themselves.
+    package func isWaitingForAllNodes(available: Set<String>) -> Bool {
+        isCutOff(from: available) && isWaitingForNode(available: available)
+    }
+
+    /// Whether the app has replicas, but none on these nodes.
+    func isCutOff(from available: Set<String>) -> Bool {
+        !assignment.isEmpty && !assignment.entries.contains { available.contains($0.node) }
     }
 
     package func isAbsent(_ service: String, available: Set<String>) -> Bool {

@@ -8,8 +8,10 @@ extension DesiredApp {
     ///
     /// `sctl rollback` runs no steps, because the migrations of an older release must not run again.
     ///
+    /// - Parameter holdsAll: whether every changed service gets a stage, so that nothing changes until a driver says so.
     /// - Precondition: `self` is the result of ``rollout(from:_:)``.
-    func staged(after previous: DesiredApp?, _ phase: Rollout.Phase, extent: DeployExtent) -> DesiredApp {
+    func staged(after previous: DesiredApp?, _ phase: Rollout.Phase, extent: DeployExtent, holdsAll: Bool) -> DesiredApp
+    {
         let runsSteps = Rollout(phase).update?.isRollback != true
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
         var changed: [String: Rollout.Stage] = [:]
@@ -37,7 +39,8 @@ extension DesiredApp {
         }
         let hasSteps = changed.values.contains { !$0.steps.isEmpty }
         let stages = changed.filter { name, stage in
-            !stage.steps.isEmpty || app.service(named: name)?.dependsOn.isEmpty == false || hasSteps && !stage.isNew
+            holdsAll || !stage.steps.isEmpty || app.service(named: name)?.dependsOn.isEmpty == false
+                || hasSteps && !stage.isNew
         }
         guard !stages.isEmpty else { return self }
         var staged = self

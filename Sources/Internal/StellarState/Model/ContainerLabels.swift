@@ -32,11 +32,12 @@ package enum ContainerLabels {
         return labels
     }
 
-    /// Hides the values in a list of `KEY=VALUE`, except for the labels that only Stellar can set.
+    /// Hides the values in a list of `KEY=VALUE`, except for the labels that only Stellar can set, and those of a site.
     package static func withoutUsersValues(_ list: [String]) -> [String] {
         list.flatMap { label in
             let key = String(decoding: label.utf8.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self)
             return key.hasPrefix("stellar.io/") || key.hasPrefix("containerd.io/")
+                || [Site.appLabel, Site.deployLabel].contains(key)
                 ? [label] : Labels([key: ""]).withoutValues.list
         }
     }

@@ -201,6 +201,11 @@ extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
 
+    /// Leaves out the peers at other sites, on which a site must not depend. With nil, it returns all nodes.
+    package func withoutSites(otherThan site: String?) -> [NodeView] {
+        filter { site == nil || $0.isSelf || $0.labels[Site.nodeLabel] ?? site == site }
+    }
+
     /// Whether at most half of these nodes are alive.
     package var isMinority: Bool { count(where: \.isAlive) * 2 <= count }
 

@@ -1,0 +1,48 @@
+import ArgumentParser
+import StellarClient
+import StellarCompose
+import StellarCore
+
+/// Declares the options that select sites, for the help. ``LeadingOptions`` has their values.
+struct SitesOption: ParsableArguments {
+    @Flag(help: "Cover all of the project's sites, each of which has a file sites/NAME.env.")
+    private var sites = false
+
+    @Option(help: ArgumentHelp("Cover only these sites, separated by commas.", valueName: "names"))
+    private var site: String?
+}
+
+extension ProjectOption {
+    /// Finds the project whose sites are selected.
+    func withoutSite() throws -> (outline: ProjectOutline, name: String) {
+        var options = LeadingOptions.current.projectOptions
+        options.site = nil
+        let outline = try Self.load(named: projectName, options: options).project
+        guard let name = outline.app else {
+            throw Failure("sites need a project. Run the command in its directory, or add -p NAME")
+        }
+        return (outline, name)
+    }
+}
+
+extension Verb {
+    /// Resolves names at each site that `--sites` or `--site` selects. No names stand for the sites' apps.
+    ///
+    /// - Returns: nil if the command has neither option.
+    func targetsAtSites(
+        _ names: [String],
+        of project: ProjectOption,
+        resolve: (NameResolver, String) async throws -> String = { try await $0.target($1, for: .read) }
+    ) async throws -> [String]? {
+        guard let sites = LeadingOptions.current.sites else { return nil }
+        var (outline, name) = try project.withoutSite()
+        var targets: [String] = []
+        for app in try await withCluster(nil, { try await $0.select(sites, of: name) }).map(\.name) {
+            outline.app = app
+            let resolver = try resolver(for: outline, isNamed: true)
+            if names.isEmpty { targets.append(app) }
+            for name in names { targets.append(try await resolve(resolver, name)) }
+        }
+        return targets
+    }
+}

@@ -1,0 +1,36 @@
+/// Chooses the sites that get a release next: one, then a quarter, then the rest, and then those that are offline.
+struct SiteWaves {
+    /// What a site has shown about the release.
+    enum Verdict {
+        case passed, failed
+        /// The site was cut off before it had finished.
+        case unknown
+        /// Nothing runs there.
+        case untested
+    }
+
+    /// The sites that have not got the release, in order.
+    private(set) var remaining: [String]
+    private let quarter: Int
+    private var verdicts: [Verdict] = []
+
+    init(_ sites: [String]) {
+        remaining = sites
+        quarter = (sites.count + 3) / 4
+    }
+
+    mutating func record(_ verdict: Verdict, of site: String) {
+        remaining.removeAll { $0 == site }
+        verdicts.append(verdict)
+    }
+
+    /// The next wave; empty if the deploy is over.
+    func next(online: Set<String>) -> [String] {
+        guard !verdicts.contains(.failed) else { return [] }
+        let passed = verdicts.count { $0 == .passed }
+        let reachable = remaining.filter(online.contains)
+        // Nothing can take a release back from a site that has fetched it and gone offline again.
+        if reachable.isEmpty { return passed == 0 && verdicts.contains(.unknown) ? [] : remaining }
+        return Array(reachable.prefix(passed == 0 ? 1 : passed == 1 ? quarter : .max))
+    }
+}
