@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# nat.sh [NODES [IDLE_SECONDS [ROUNDS]]]: measures a WireGuard cluster of NODES (10) nodes. Two are public, and each of the others is
-# behind its own NAT with random ports.
+# nat.sh [NODES [IDLE_SECONDS [ROUNDS [METERED]]]]: measures a WireGuard cluster of NODES (10) nodes. Two are public, and each of the
+# others is behind its own NAT with random ports. The first METERED (0) of those have the label stellar.metered=true.
 #
-#   - Idle traffic: the IP bytes in both directions on the busiest uplink during IDLE_SECONDS (600), scaled to a day.
+#   - Idle traffic: the IP bytes in both directions on the busiest uplink during IDLE_SECONDS (600), scaled to a day and to
+#     30 days. If there are metered nodes, only they count. With 0 ROUNDS, this is the only measurement, and 3 nodes are enough.
 #   - TCP throughput between two hidden nodes, compared with a WireGuard hub that is set up by hand (ROUNDS (3) of 5 seconds).
 #   - The longest time in ROUNDS until one hidden node reaches another, after the receiver's NAT address changes or the relay dies.
+#   - The longest time in ROUNDS until a public node notices that a hidden node is cut off, and then that it is back.
 #
 # Hosts are network namespaces, with no added delay or loss. The daemons run without containerd, and have no apps.
 set -euo pipefail
@@ -13,8 +15,10 @@ help_if_requested "$@"
 nodes=${1:-10}
 idle=${2:-600}
 rounds=${3:-3}
-((nodes >= 4 && nodes <= 90 && idle >= 1 && rounds >= 1 && rounds <= 50)) || fail "give 4 to 90 nodes, at least 1 second, and 1 to 50 rounds"
-command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
+metered=${4:-0}
+((nodes >= (rounds ? 4 : 3) && nodes <= 90 && idle >= 1 && rounds >= 0 && rounds <= 50 && metered >= 0 && metered <= nodes - 2)) ||
+    fail "give 4 to 90 nodes, at least 1 second, 0 to 50 rounds, and at most NODES - 2 metered nodes"
+((rounds == 0)) || command -v iperf3 > /dev/null || fail "iperf3 is not installed; run: scripts/build/packages.sh bench"
 bench_setup
 
 # at NAME COMMAND...: runs a command on a host (h1, h2, ...) or on a hidden host's NAT (nat3, ...).
@@ -58,9 +62,9 @@ settle() { for number in $(seq "$nodes"); do wait_for 300 "h$number" sees_all "$
 # receiver FIELD: prints a field of h4, as h3 lists it. All measured traffic goes from h3 to h4.
 receiver() { sctl 3 cluster nodes --output json | jq -er ".[].node | select(.name == \"h4\").$1"; }
 
-# Prints the bytes that each hidden host has sent and received through its NAT, one host per line.
+# Prints the bytes that each measured host has sent and received through its NAT, one host per line.
 uplink_bytes() {
-    for number in $(seq 3 "$nodes"); do at "nat$number" iptables -nvxL FORWARD 1 | awk '{print $2}'; done
+    for number in $(seq 3 $((metered ? metered + 2 : nodes))); do at "nat$number" iptables -nvxL FORWARD 1 | awk '{print $2}'; done
 }
 
 # by_hand NUMBER PEER_SETTING...: gives the host a WireGuard device at 10.80.0.NUMBER.
@@ -84,8 +88,21 @@ time_to_reach() {
     echo $(($(now_ms) - start))
 }
 
+has_status() { sctl 1 cluster nodes --output json | jq -e "any(.node.name == \"h4\" and .node.status == \"$1\")" || ! sleep 0.5; }
+
+# time_to_list STATUS: prints the milliseconds until h1 lists h4 with this status.
+time_to_list() {
+    local start
+    start=$(now_ms)
+    wait_for 600 h1 has_status "$1"
+    echo $(($(now_ms) - start))
+}
+
+# longest MILLISECONDS...: in seconds.
+longest() { ratio "$(printf '%s\n' "$@" | sort -n | tail -n 1)" 1000; }
+
 # report_recovery WHAT MILLISECONDS...
-report_recovery() { printf '%-44s %8.1f s (goal: at most 30)\n' "$1" "$(ratio "$(printf '%s\n' "${@:2}" | sort -n | tail -n 1)" 1000)"; }
+report_recovery() { printf '%-44s %8.1f s (goal: at most 30)\n' "$1" "$(longest "${@:2}")"; }
 
 progress "starting $nodes nodes"
 inside ip link add internet address 02:00:00:00:00:fe up type bridge
@@ -96,17 +113,21 @@ start_node 1
 token=$(sctl 1 cluster token --uses "$nodes" --quiet)
 for number in $(seq 2 "$nodes"); do start_node "$number" --peer 203.0.113.1 --join "$token"; done
 settle
-# Gossip uses the address inside the tunnel.
-target=$(receiver gossip_address)
-target=${target%:*}
+for number in $(seq 3 $((metered + 2))); do sctl 1 node label "h$number" stellar.metered=true > /dev/null; done
 
 progress "measuring idle traffic for $idle seconds"
 # Let the traffic of joining end first.
-sleep $((idle < 60 ? idle : 60))
+sleep $((idle < 150 ? idle : 150))
 for number in $(seq 3 "$nodes"); do at "nat$number" iptables -A FORWARD; done
 sleep "$idle"
 bytes=$(uplink_bytes | sort -n | tail -n 1)
 printf '%-44s %8.1f MB a day (goal: under 50 with 10 nodes)\n' "idle hidden node, $nodes nodes" "$(ratio $((bytes * 86400 / idle)) 1000000)"
+printf '%-44s %8.0f MB a month (goal: at most 500 if metered)\n' "the same, $metered metered" "$(ratio $((bytes * 86400 * 30 / idle)) 1000000)"
+((rounds > 0)) || exit 0
+
+# Gossip uses the address inside the tunnel.
+target=$(receiver gossip_address)
+target=${target%:*}
 
 for number in 101 102 103; do (umask 077 && wg genkey > "$work/key$number"); done
 add_public h101 101
@@ -151,3 +172,16 @@ for _ in $(seq "$rounds"); do
     inside ip link set "${connection#via }" master internet
 done
 report_recovery "traffic resumes after the relay dies" "${times[@]}"
+
+noticed=() times=()
+for _ in $(seq "$rounds"); do
+    settle
+    # A metered node is probed at the usual rate until it has answered again.
+    sleep "$nodes"
+    inside ip link set nat4 nomaster
+    noticed+=("$(time_to_list dead)")
+    inside ip link set nat4 master internet
+    times+=("$(time_to_list alive)")
+done
+printf '%-44s %8.1f s\n' "a node that is cut off is listed as dead" "$(longest "${noticed[@]}")"
+report_recovery "it is listed as alive after the outage" "${times[@]}"

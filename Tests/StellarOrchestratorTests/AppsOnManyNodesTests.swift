@@ -566,6 +566,30 @@ struct AppsOnManyNodesTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func aMeteredNodeDoesNotKeepProbingASilentMachine(isMetered: Bool) async throws {
+        try await FakeNodes.with(["n1"]) { nodes in
+            let first = try nodes["n1"]
+            var own = ClusterMember(name: "n1", address: "", isSelf: true)
+            own.isMetered = isMetered
+            let probes = Mutex(0)
+            let names = RemoteNames(
+                own: "n1",
+                store: first.store,
+                directory: first.directory,
+                gossip: FakeGossip([own, ClusterMember(name: "n2", address: "10.0.0.2:7946", state: .dead)]),
+                cache: first.reconciler.cache,
+                setUnreachable: { _ in },
+                probe: { _, _ in
+                    probes.withLock { $0 += 1 }
+                    return .noResponse
+                }
+            )
+            for _ in 0..<3 { await names.refresh() }
+            #expect(probes.withLock { $0 } == (isMetered ? 1 : 3))
+        }
+    }
+
     @Test func theLastReplicaOnADownNodeStaysWhileItIsReachableAndWanted() async throws {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             let first = try nodes["n1"]

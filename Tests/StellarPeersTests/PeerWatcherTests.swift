@@ -41,6 +41,28 @@ struct PeerWatcherTests {
         try expectEmpty(PeerWatcher.peersToWatch(among: Self.members(["a"], own: "a")))
     }
 
+    @Test(arguments: [("a", []), ("b", ["c", "d"])] as [(String, [String])])
+    func meteredLinksAreNotWatched(metered: String, watched: [String]) throws {
+        var members = try Self.members(["a", "b", "c", "d"], own: "a")
+        for index in members.indices { members[index].isMetered = members[index].name == metered }
+        #expect(PeerWatcher.peersToWatch(among: members).keys.sorted() == watched)
+    }
+
+    @Test func aMeteredNodeSearchesOnlyIfNoOtherNodeCan() throws {
+        var members = try Self.members(["a", "b", "c"], own: "a", dead: ["c"])
+        #expect(members.searchesForMissingNodes)
+        members[0].isMetered = true
+        #expect(!members.searchesForMissingNodes)
+        members[1].isMetered = true
+        #expect(members.searchesForMissingNodes)
+    }
+
+    @Test func meteredNodesAreChosenLast() throws {
+        var nodes = NodeView.all(try Self.members(["a", "b", "c"], own: "a"), own: Node(id: "a", address: "a:9000"))
+        nodes[1].labels = Labels(["stellar.metered": "true"])
+        for key in 0..<20 { #expect(nodes.ranked(for: "\(key)").last?.id == "b") }
+    }
+
     /// Otherwise gossip would spend all of its probes on that node.
     @Test func unreachableAPIDoesNotTriggerProbe() async throws {
         let gossip = FakeGossip([

@@ -95,6 +95,8 @@ extension GossipSimulation {
         else { return }
         random = nonces
         datagrams += 1
+        nodes[from].datagrams += 1
+        nodes[nodeOfAddress[address]].datagrams += 1
         datagramBytes += bytes.count
         checkDatagram(from, bytes.count)
         note(UInt64(truncatingIfNeeded: time) ^ UInt64(bytes.count) << 40 ^ UInt64(from) << 20 ^ UInt64(address))

@@ -17,6 +17,8 @@ extension GossipSimulation {
         package internal(set) var isPaused = false
         /// Whether the node has left the cluster since it last started.
         package internal(set) var hasLeft = false
+        /// The number of datagrams that were sent by or to the node.
+        var datagrams = 0
         var everLeft = false
         var clock: SimulatedClock
         var random: SplitMix64

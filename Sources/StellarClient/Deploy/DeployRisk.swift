@@ -196,7 +196,8 @@ extension App {
             return
                 "\(global.name) is global, so each of its replicas has separate data: \(effects.joined(separator: ", and ")). "
                 + (site == nil
-                    ? "To run a whole app at each location, use sites: \(Remedy("deploy", "--sites"))" : "Run one replica")
+                    ? "To run a whole app at each location, use sites: \(Remedy("deploy", "--sites"))"
+                    : "Run one replica")
         }
     }
 }

@@ -342,6 +342,14 @@ public final class GossipNode: ServiceLifecycle.Service {
         }
     }
 
+    /// Sets the nodes that pay for their traffic. They are probed less often, and broadcasts neither reach nor leave them.
+    package func setMeteredNodes(_ names: Set<String>) async {
+        _ = await onLoop { loop in
+            loop.machine?.meteredNodes = names
+            loop.rejoin.isMetered = names.contains(loop.configuration.name)
+        }
+    }
+
     // MARK: Keys
 
     /// Returns the encryption keys, primary key first. The result is empty if gossip is not encrypted.

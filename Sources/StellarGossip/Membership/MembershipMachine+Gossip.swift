@@ -7,7 +7,8 @@ extension MembershipMachine {
     mutating func gossip(now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard !hasNoNews else { return }
         let targets = pick(configuration.gossipNodes, using: &random) { member in
-            switch member.state {
+            if queue.isEmpty, isLinkMetered(to: member.name) { return false }
+            return switch member.state {
             case .alive, .suspect: member.name != name
             // A node may not know that it was declared dead. A node that left knows.
             case .dead: now - member.since <= configuration.gossipToTheDead
@@ -55,7 +56,7 @@ extension MembershipMachine {
     }
 
     /// Queues a user message, which is retransmitted as often as a membership update. Receivers do not forward it
-    /// unless their application broadcasts it again.
+    /// unless their application broadcasts it again. It is not gossiped over metered links.
     ///
     /// - Parameter subject: A deduplication key. The message replaces any queued message with the same subject.
     /// - Returns: `false` if the message does not fit in a datagram.
@@ -66,7 +67,7 @@ extension MembershipMachine {
             configuration.datagramBytes - codecOverhead - PacketCodec.checksumOverhead - Compound.overhead
             - Compound.overheadPerPart
         guard bytes.count <= most else { return false }
-        userQueue.insert(bytes, about: subject)
+        if !hasOnlyMeteredLinks { userQueue.insert(bytes, about: subject) }
         invariant(checkInvariants())
         return true
     }

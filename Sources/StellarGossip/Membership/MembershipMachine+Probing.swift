@@ -32,7 +32,9 @@ extension MembershipMachine {
 
     mutating func startProbe(now: GossipTime, using random: inout some RandomNumberGenerator) {
         nextProbe = now + configuration.probeInterval
-        if let slot = nextDoubted() { return startProbe(of: slot, now: now) }
+        if let slot = nextDoubted() ?? meteredComparisonTarget(now: now, using: &random) {
+            return startProbe(of: slot, now: now)
+        }
         guard let slot = nextToProbe(now: now, using: &random) else { return }
         if self[slot].distance.isDistant, self[slot].state == .alive, !isComparisonDue(now: now) {
             guard self[slot].turnsToSkip == 0 else {
@@ -98,7 +100,9 @@ extension MembershipMachine {
         nextProbe = nextProbe + .nanoseconds(interval * (late / interval + 1))
     }
 
-    private func isProbed(_ member: Member) -> Bool { member.isPresent && member.name != name }
+    private func isProbed(_ member: Member) -> Bool {
+        member.isPresent && member.name != name && !isProbedRarely(member)
+    }
 
     private mutating func nextToProbe(
         now: GossipTime,
@@ -274,7 +278,10 @@ extension MembershipMachine {
         if let current = probe, current.sequence == ack.sequence {
             probe = nil
             awareness.apply(-1)
-            if let comparison = current.comparison { finish(comparison, with: current.name, theirView: ack.view) }
+            // A helper's acknowledgement has no checksum, which is not worth a push/pull on a metered link.
+            if let comparison = current.comparison, !current.isIndirect || !isLinkMetered(to: current.name) {
+                finish(comparison, with: current.name, theirView: ack.view)
+            }
             if !current.isIndirect, slots[current.slot]?.name == current.name {
                 slots[current.slot]?.measured(now - current.sent)
             }

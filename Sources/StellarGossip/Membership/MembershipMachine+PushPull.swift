@@ -5,7 +5,8 @@ extension MembershipMachine {
     mutating func startPushPull(using random: inout some RandomNumberGenerator) {
         let partner = pushPullPartner.flatMap { slotOfName[$0] }.flatMap { self[$0].state == .alive ? [$0] : nil }
         pushPullPartner = nil
-        let peers = partner ?? pick(1, using: &random) { $0.state == .alive && $0.name != name }
+        let peers =
+            partner ?? pick(1, using: &random) { $0.state == .alive && $0.name != name && !isLinkMetered(to: $0.name) }
         for slot in peers { effects.append(.pushPull(with: self[slot].endpoint)) }
     }
 

@@ -16,7 +16,7 @@ import StellarInvariants
 ///
 /// The protocol is implemented in extensions: `+Candidates` (new nodes), `+Probing` and `+Inquiry` (failure detection),
 /// `+Claims` (alive, suspect and dead messages), `+Gossip` (dissemination), `+PushPull` (state exchange), `+Contests`
-/// (name conflicts), `+Sleep` (suspend and resume) and `+Invariants`.
+/// (name conflicts), `+Sleep` (suspend and resume), `+Metering` (metered links) and `+Invariants`.
 package struct MembershipMachine: Sendable {
     /// The maximum number of members. It bounds memory use under attack and keeps the member list within one message.
     package static let maximumMembers = 8192
@@ -41,6 +41,9 @@ package struct MembershipMachine: Sendable {
     /// An optional filter for new nodes, addresses and metadata (memberlist's `AliveDelegate`). A rejected alive
     /// message is neither applied nor forwarded. If nil, all messages are accepted.
     package var accepts: (@Sendable (Alive) -> Bool)?
+
+    /// The nodes that pay for their traffic, which may include this one.
+    package var meteredNodes: Set<String> = []
 
     /// The members by slot. A member keeps its slot until it is forgotten; nil is a free slot.
     var slots: [Member?] = []

@@ -64,6 +64,8 @@ package struct Rejoin: Sendable {
 
     let configuration: RejoinConfiguration
     private let ownName: String
+    /// Whether this node pays for its traffic.
+    package var isMetered = false
     package private(set) var targets: [Target.Key: Target] = [:]
     /// The targets in insertion order, which breaks ties between attempts that are due together.
     package private(set) var order: [Target.Key] = []
@@ -189,7 +191,8 @@ package struct Rejoin: Sendable {
 
     /// The delay before the next attempt: `first × factor ^ (failures - 1)`, up to the longest, less the jitter.
     private func delay(_ failures: Int, using random: inout some RandomNumberGenerator) -> Duration {
-        Backoff(from: configuration.firstDelay, to: configuration.longestDelay, factor: Double(configuration.factor))
+        let longest = isMetered ? configuration.longestMeteredDelay : configuration.longestDelay
+        return Backoff(from: configuration.firstDelay, to: longest, factor: Double(configuration.factor))
             .delay(failures: failures)
             * (1 - Double.random(in: 0...1, using: &random) * configuration.jitter)
     }

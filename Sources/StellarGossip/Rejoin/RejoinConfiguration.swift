@@ -7,6 +7,8 @@ package struct RejoinConfiguration: Sendable, Hashable {
     /// The maximum delay between attempts, which determines how quickly a network partition heals. With `p` separated
     /// pairs of nodes, the first pair reconnects after about `1/p` of this time. The default matches Serf's.
     package var longestDelay = Duration.seconds(30)
+    /// Replaces ``longestDelay`` on a metered node. The other nodes still look for that node at the usual rate.
+    package var longestMeteredDelay = Duration.seconds(600)
     /// The maximum fraction, from 0 to 1, by which each delay is randomly shortened so that nodes do not retry in
     /// lockstep.
     package var jitter = 0.5

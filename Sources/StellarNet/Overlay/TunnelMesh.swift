@@ -48,6 +48,12 @@ package struct TunnelMesh: Sendable {
     static let (searchInterval, pingsPerEndpoint) = (Duration.seconds(2), 3)
     /// While a relay works, the search for a direct path to a hidden node pauses after this many tries of each endpoint.
     static let (searchRounds, searchPause) = (3, Duration.seconds(900))
+    /// Replaces ``searchPause`` on a metered node. A search costs about 4 kB for each hidden node.
+    static let meteredSearchPause = Duration.seconds(12 * 3600)
+    /// The number of public nodes that a metered node keeps paths to. Each path costs about 60 MB a month.
+    static let meteredRelays = 2
+    /// Replaces ``maximumUnanswered`` for a path that the peer has probably closed.
+    static let maximumUnansweredIfClosed = 3
     package static let maximumRelays = 8
 
     private let name: String
@@ -55,6 +61,10 @@ package struct TunnelMesh: Sendable {
     private var paths: [String: Path] = [:]
     /// The best of the nodes that this one reaches directly. All nodes use the same order: public nodes first, then by name.
     package private(set) var relays: [String] = []
+    /// The nodes that pay for their traffic, which may include this one.
+    package var meteredNodes: Set<String> = []
+    /// The peers that this metered node has removed from its device, so that their pings get no reply.
+    private var closed: Set<String> = []
 
     package init(node: String) { name = node }
 
@@ -86,7 +96,9 @@ package struct TunnelMesh: Sendable {
     /// The node that forwards the traffic to `node`; nil if it is sent directly.
     package func relay(to node: String) -> String? {
         // A node on the peer's list may be relaying for others. It never uses a second relay, so packets cannot loop.
-        guard !isDirect(node), let theirs = peers[node]?.relays, !theirs.contains(name) else { return nil }
+        // After closing a path, this node needs the relay to receive the peer's new list.
+        guard !isDirect(node), let theirs = peers[node]?.relays else { return nil }
+        guard !theirs.contains(name) || closed.contains(node) else { return nil }
         return relays.first(where: theirs.contains)
     }
 
@@ -94,17 +106,26 @@ package struct TunnelMesh: Sendable {
     ///
     /// - Parameter alive: The nodes that gossip reaches, by any path.
     package mutating func pings(at now: Duration, alive: Set<String>) -> [String] {
-        let inUse = Set(peers.keys.compactMap(relay))
+        let isMetered = meteredNodes.contains(name)
+        closed = isMetered ? Set(peers.keys.filter(isSpare)) : []
+        for node in closed { paths[node] = Path() }
+        if !closed.isEmpty { rankRelays() }
+        let inUse = isMetered ? [] : Set(peers.keys.compactMap(relay))
         var due: [String] = []
-        for (node, var path) in paths {
+        for (node, var path) in paths where !closed.contains(node) {
+            let seemsClosed = seemsClosed(by: node)
             let upInterval = inUse.contains(node) ? Self.relayInterval : Self.idleInterval
-            var interval = path.unanswered > 0 ? Self.retryInterval : upInterval
+            var interval = path.unanswered > 0 || seemsClosed ? Self.retryInterval : upInterval
             if !path.isUp {
-                interval = alive.contains(node) && isExhausted(path, to: node) ? Self.searchPause : Self.searchInterval
+                // Other sites are often offline, and start their own search when they return.
+                let canWait = alive.contains(node) || isMetered && relay(to: node) != nil
+                let pause = isMetered ? Self.meteredSearchPause : Self.searchPause
+                interval = canWait && isExhausted(path, to: node) ? pause : Self.searchInterval
             }
             if let last = path.lastPing, now - last < interval { continue }
-            let hasFailed = path.isUp && path.unanswered >= Self.maximumUnanswered
-            if hasFailed { path = Path(hasFailed: true) }
+            let limit = seemsClosed ? Self.maximumUnansweredIfClosed : Self.maximumUnanswered
+            let hasFailed = path.isUp && path.unanswered >= limit
+            if hasFailed { path = Path(hasFailed: !seemsClosed) }
             if !path.isUp { path.endpointIndex = path.unanswered / Self.pingsPerEndpoint }
             path.unanswered += 1
             path.lastPing = now
@@ -115,8 +136,24 @@ package struct TunnelMesh: Sendable {
         return due.sorted()
     }
 
+    /// Whether a public node ranks below the first ``meteredRelays``, and one of those can relay to it.
+    private func isSpare(_ node: String) -> Bool {
+        let kept = relays.prefix(Self.meteredRelays)
+        guard let peer = peers[node], peer.isPublic, kept.count == Self.meteredRelays else { return false }
+        return kept.allSatisfy { $0 < node && peers[$0]?.isPublic == true }
+            && kept.contains(where: peer.relays.contains)
+    }
+
+    /// Whether a metered peer no longer lists this node. The list may be out of date, so only pings can confirm that.
+    private func seemsClosed(by node: String) -> Bool {
+        guard meteredNodes.contains(node), let theirs = peers[node]?.relays else { return false }
+        return theirs.count < Self.maximumRelays && !theirs.contains(name)
+    }
+
     private func isExhausted(_ path: Path, to node: String) -> Bool {
-        guard let peer = peers[node], !peer.isPublic, !path.hasFailed else { return false }
+        guard let peer = peers[node], !peer.isPublic || meteredNodes.contains(node), !path.hasFailed else {
+            return false
+        }
         return path.unanswered.isMultiple(of: Self.searchRounds * Self.pingsPerEndpoint * max(peer.endpoints.count, 1))
     }
 
@@ -134,7 +171,7 @@ package struct TunnelMesh: Sendable {
             networks[nextHop, default: []].insert("\(IPv4Address.tunnel(of: node))/32")
             if let subnet = peer.subnet { networks[nextHop]?.insert(subnet.description) }
         }
-        return peers.sorted { $0.key < $1.key }.map { node, peer in
+        return peers.filter { !closed.contains($0.key) }.sorted { $0.key < $1.key }.map { node, peer in
             let index = paths[node]?.endpointIndex ?? 0
             return WireGuardPeer(
                 key: peer.key,

@@ -9,10 +9,19 @@ struct TunnelMeshTests {
     /// Two public nodes, two nodes at site `a` and one at site `b`. Only the second endpoint of a node works.
     private struct Network {
         static let names = ["a1", "a2", "b1", "p1", "p2"]
-        var meshes = Dictionary(uniqueKeysWithValues: names.map { ($0, TunnelMesh(node: $0)) })
+        var meshes: [String: TunnelMesh] = [:]
         var broken: Set<Set<String>> = []
         var now = Duration.zero
         var pings = 0
+        /// The pings that `b1` has sent or answered.
+        var pingsOfB1 = 0
+
+        init(adding more: [String] = [], metered: Set<String> = []) {
+            for node in Self.names + more {
+                meshes[node] = TunnelMesh(node: node)
+                meshes[node]?.meteredNodes = metered
+            }
+        }
 
         static func key(_ node: String) -> WireGuardKey? { WireGuardKey(String(repeating: node, count: 21) + "0=") }
 
@@ -20,9 +29,9 @@ struct TunnelMeshTests {
             (a.first == b.first || a.first == "p" || b.first == "p") && !broken.contains([a, b])
         }
 
-        mutating func run(seconds: Int, replicates: Bool = true) {
-            for _ in 0..<seconds {
-                now += .seconds(1)
+        mutating func run(seconds: Int, step: Int = 1, replicates: Bool = true) {
+            for _ in 0..<seconds / step {
+                now += .seconds(step)
                 var records: [String: TunnelMesh.Peer] = [:]
                 for (node, mesh) in meshes {
                     records[node] = Self.key(node).map {
@@ -35,15 +44,22 @@ struct TunnelMeshTests {
                         )
                     }
                 }
-                for node in Self.names {
+                for node in meshes.keys.sorted() {
                     if replicates { meshes[node]?.setPeers(records) }
-                    let alive = Set(Self.names.filter { path(node, $0) != nil })
+                    let alive = Set(meshes.keys.filter { path(node, $0) != nil })
                     for other in meshes[node]?.pings(at: now, alive: alive) ?? [] {
                         pings += 1
+                        if node == "b1" { pingsOfB1 += 1 }
                         guard connects(node, other),
+                            meshes[other]?.devicePeers.contains(where: { $0.key == Self.key(node) }) == true,
                             meshes[node]?.devicePeers.contains(where: { $0.endpoint == other }) == true
                         else { continue }
+                        if other == "b1" { pingsOfB1 += 1 }
                         meshes[node]?.receiveReply(from: other)
+                        // A node pings back if its own path is down.
+                        if meshes[other]?.meteredNodes.isEmpty == false, meshes[other]?.isDirect(node) == false {
+                            meshes[other]?.receiveReply(from: node)
+                        }
                     }
                 }
             }
@@ -86,6 +102,33 @@ struct TunnelMeshTests {
         network.run(seconds: 60)
         // Three nodes watch their relay, and 13 other paths are kept open.
         #expect(network.pings == 3 * 12 + 13 * 3)
+    }
+
+    @Test func aMeteredNodeKeepsTwoPathsAndStopsSearching() {
+        var network = Network(adding: ["p3", "p4"], metered: ["a1", "a2", "b1"])
+        network.run(seconds: 60)
+        #expect(network.path("a1", "a2") == ["a1", "a2"])
+        #expect(network.path("p4", "b1") == ["p4", "p1", "b1"])
+        #expect(network.path("b1", "p4") == ["b1", "p1", "p4"])
+        network.pingsOfB1 = 0
+        network.run(seconds: 1000, step: 10)
+        #expect(network.pingsOfB1 == 4 * 1000 / 20)
+    }
+
+    /// The other public nodes still reach the lost relays, and the metered node's new list cannot replicate at first.
+    @Test(arguments: [["p1"], ["p1", "p2"]])
+    func aMeteredNodeReplacesLostRelays(lost: [String]) {
+        var network = Network(adding: ["p3", "p4"], metered: ["b1"])
+        network.run(seconds: 60)
+        network.broken = Set(lost.map { ["b1", $0] })
+        network.run(seconds: 45, replicates: false)
+        #expect(network.path("b1", "p3") != nil && network.path("p3", "b1") != nil)
+        network.run(seconds: 15)
+        for node in ["a1", "p3", "p4"] { #expect(network.path(node, "b1") != nil && network.path("b1", node) != nil) }
+        network.broken = []
+        network.run(seconds: 15)
+        #expect(network.meshes["b1"]?.relays == ["p1", "p2"])
+        #expect(network.path("p3", "b1") == ["p3", "p1", "b1"])
     }
 
     @Test(arguments: UInt64(1)...5)

@@ -16,6 +16,7 @@ struct NodeLabel: Verb {
             and the global replicas that it removes.
 
             The label stellar.group names the node's group. Apps stay in their group, and new ones go to "main".
+            The label stellar.metered=true reduces the node's idle traffic. Its failure is then noticed later.
 
             EXAMPLES:
               sctl node label node-2 site=berlin disk=ssd

@@ -89,6 +89,17 @@ struct ClusterArea: Sendable {
         )
     }
 
+    /// Tells gossip and the store which nodes are metered, until the task is cancelled.
+    func followMeteredNodes(_ context: DaemonContext, _ cluster: ClusterOperations) async {
+        let logger = context.logger("cluster")
+        let controller = Controller(failure: "cannot read the node labels", clock: context.clock, logger: logger)
+        await controller.run(on: [gossip.changes(), cluster.store.changes(in: Tables.nodeLabels)]) {
+            let names = Set(await cluster.nodes().filter(\.isMetered).map(\.id))
+            cluster.store.setMeteredNodes(names)
+            await gossip.setMeteredNodes(names)
+        }
+    }
+
     /// Creates the watcher that detects crashed peer daemons.
     func peerWatcher(_ context: DaemonContext, _ store: any StoreBackend) -> PeerWatcher {
         PeerWatcher(gossip: gossip, clients: Self.clients(context, store), clock: context.clock)

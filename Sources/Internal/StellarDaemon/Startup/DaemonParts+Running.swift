@@ -82,6 +82,7 @@ extension DaemonParts {
             loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
             GossipService(gossip: gossip),
+            loop { [cluster, context, operations] in await cluster.followMeteredNodes(context, operations) },
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients),
             // The agent stops before the socket, which the IPAM plugin calls, and after the TCP server, so that other nodes do not
             // take a cancelled start for a failed one. Either failure would pause or roll back a deploy.

@@ -21,6 +21,7 @@ final class NodeGossip: GossipBackend {
     private let isJoining: @Sendable () -> Bool
     private let logger: Logger
     private let hasLeft = Mutex(false)
+    private let meteredNodes = Mutex<Set<String>>([])
     private let leaving: AsyncStream<Void>
     private let leave: AsyncStream<Void>.Continuation
 
@@ -104,7 +105,18 @@ final class NodeGossip: GossipBackend {
     private var isOut: Bool { hasLeft.withLock { $0 } }
 
     func members() async -> [ClusterMember] {
-        isOut ? [own] : await node.members().map(ClusterMember.init)
+        guard !isOut else { return [own] }
+        let metered = meteredNodes.withLock { $0 }
+        return await node.members().map { status in
+            var member = ClusterMember(status)
+            member.isMetered = metered.contains(member.name)
+            return member
+        }
+    }
+
+    func setMeteredNodes(_ names: Set<String>) async {
+        meteredNodes.withLock { $0 = names }
+        await node.setMeteredNodes(names)
     }
 
     func changes() -> any AsyncSequence & Sendable { node.events() }

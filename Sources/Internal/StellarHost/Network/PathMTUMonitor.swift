@@ -14,6 +14,7 @@ package actor PathMTUMonitor {
         var address: IPv4Address
         /// The node that packets are sent to: a relay, or the node itself. nil while there is no tunnel.
         var nextHop: String?
+        var isMetered = false
     }
 
     private static let replyTime = Duration.seconds(1)
@@ -21,6 +22,9 @@ package actor PathMTUMonitor {
     private static let nodesPerRound = 5
     /// Each node is checked in turn, so the traffic does not grow with the cluster.
     private static let intervalPerNode = Duration.seconds(20)
+
+    /// The interval for a direct path on a metered link. Relayed paths are checked in turn, and when their relay's MTU changes.
+    private static let meteredInterval = Duration.seconds(1800)
 
     /// Yields when ``limits`` has changed. It supports one reader.
     nonisolated let changes: AsyncStream<Void>
@@ -87,12 +91,19 @@ package actor PathMTUMonitor {
                 answered: replies[path.address] ?? [],
                 upTo: ceiling,
                 at: clock.now - start,
-                interval: Self.intervalPerNode * paths.count
+                interval: interval(of: path, to: node)
             )
             guard searches.updateValue(search, forKey: node)?.limit != search.limit else { continue }
             logger.notice("path MTU changed", metadata: ["peer": "\(node)", "mtu": "\(search.limit ?? ceiling)"])
             changed.yield()
+            guard path.isMetered else { continue }
+            for (other, relayed) in paths where other != node && relayed.nextHop == node { searches[other]?.restart() }
         }
+    }
+
+    private func interval(of path: Path, to node: String) -> Duration {
+        guard path.isMetered else { return Self.intervalPerNode * paths.count }
+        return Self.meteredInterval * (path.nextHop == node ? 1 : paths.count)
     }
 
     /// Returns the sizes of the replies that arrive in time.

@@ -70,6 +70,7 @@ extension NodeTunnels {
         for node in introductions.keys where alive.contains(node) || mesh.isDirect(node) {
             introductions[node]?.calls = 0
         }
+        guard await cluster.gossip.members().searchesForMissingNodes else { return [] }
         let known = Set(store.keys(in: Tables.nodeAddresses)).union(mesh.peers.keys).subtracting([cluster.own.id])
         let missing = known.subtracting(alive)
         let indirect = missing.filter { !mesh.isDirect($0) }

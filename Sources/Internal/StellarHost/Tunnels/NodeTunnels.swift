@@ -127,8 +127,10 @@ package actor NodeTunnels {
         return mesh.peers.keys.filter { mesh.isDirect($0) && !alive.contains($0) }
     }
 
-    func aliveNodes() async -> Set<String> {
-        Set(await cluster.gossip.members().filter { $0.state == .alive || $0.state == .suspect }.map(\.name))
+    func aliveNodes() async -> Set<String> { Self.alive(among: await cluster.gossip.members()) }
+
+    private static func alive(among members: [ClusterMember]) -> Set<String> {
+        Set(members.filter { $0.state == .alive || $0.state == .suspect }.map(\.name))
     }
 
     private func repairDevice() async throws {
@@ -139,21 +141,27 @@ package actor NodeTunnels {
     }
 
     private func updatePaths() async throws {
-        let alive = await aliveNodes()
+        let members = await cluster.gossip.members()
+        let alive = Self.alive(among: members)
+        mesh.meteredNodes = Set(members.filter(\.isMetered).map(\.name))
         let due = mesh.pings(at: now, alive: alive)
         do {
             defer { for node in due { pinger?.ping(.tunnelProbe(of: node)) } }
             try await applyPeers()
         }
-        try await updatePathMTUs()
+        try await updatePathMTUs(meteredLinks: members.meteredLinks)
         status.relays = mesh.relays
         try await store.update(cluster.own.id, in: Tables.nodeTunnels, to: status)
     }
 
-    private func updatePathMTUs() async throws {
+    private func updatePathMTUs(meteredLinks: Set<String>) async throws {
         var paths: [String: PathMTUMonitor.Path] = [:]
         for node in mesh.peers.keys {
-            paths[node] = .init(address: .tunnel(of: node), nextHop: mesh.isDirect(node) ? node : mesh.relay(to: node))
+            paths[node] = .init(
+                address: .tunnel(of: node),
+                nextHop: mesh.isDirect(node) ? node : mesh.relay(to: node),
+                isMetered: meteredLinks.contains(node)
+            )
         }
         await pathMTUs.measure(paths, from: .tunnel(of: cluster.own.id))
         let limits = await pathMTUs.limits

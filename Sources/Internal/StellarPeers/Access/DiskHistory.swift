@@ -17,6 +17,8 @@ import Synchronization
 package final class DiskHistory: Sendable {
     /// A revert by less than this may go unnoticed.
     private static let period = Duration.seconds(300)
+    /// Replaces ``period`` on a metered node, which pays for sending each mark to every node.
+    private static let meteredPeriod = Duration.seconds(1800)
     /// How long a node that has booted waits for another machine at its former addresses.
     private static let answerLimit = Duration.seconds(2)
 
@@ -146,7 +148,8 @@ package final class DiskHistory: Sendable {
             let change = (store.entries(in: Tables.apps) + store.entries(in: Tables.secrets)).map(\.stamp).max()
             // Only a disk with data that no peer has needs a mark for every deploy.
             let hasData = isAlone || !store.entries(in: Tables.volumes, under: node).isEmpty
-            if last.withLock({ hasData && $0.change != change || clock.now - $0.time >= Self.period }) {
+            let period = store.isMetered ? Self.meteredPeriod : Self.period
+            if last.withLock({ hasData && $0.change != change || clock.now - $0.time >= period }) {
                 last.withLock { $0 = (clock.now, change) }
                 advance(beginningRun: false)
             }

@@ -121,6 +121,7 @@ package struct GossipKeys: Sendable {
         var peers: [Peer] = known.map { (address: $0.address, node: $0.node) }
         for seed in seeds where isAlone { peers.append((address: seed, node: nil)) }
         if !isAlone { await dateCheck.attempt {} }
+        guard await cluster.gossip.members().searchesForMissingNodes else { return }
         peers = Array(peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1))
         if let node = tunneled.randomElement() {
             peers.removeAll { $0.node == node }

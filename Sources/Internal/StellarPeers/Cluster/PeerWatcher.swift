@@ -10,7 +10,7 @@ package import StellarSystem
 ///
 /// Each node keeps a call open to the next two nodes in name order, so every node has two watchers. A broken connection
 /// is only a hint, which makes gossip probe the node early. A daemon that shuts down cleanly ends the call without an
-/// error. Distant nodes are not watched, because the keepalives would cost each of them about 14 MB a day.
+/// error. Distant and metered nodes are not watched, because the keepalives would cost each of them about 14 MB a day.
 package struct PeerWatcher: Sendable {
     /// Two watchers, in case one fails together with the watched node.
     package static let count = 2
@@ -54,9 +54,10 @@ package struct PeerWatcher: Sendable {
     /// Returns the API addresses of the nodes to watch, keyed by name.
     static func peersToWatch(among members: [ClusterMember]) -> [String: String] {
         guard let own = members.first(where: \.isSelf)?.name else { return [:] }
-        let others = members.filter { !$0.isSelf && $0.state == .alive && !$0.distance.isDistant }.sorted {
-            $0.name < $1.name
-        }
+        let metered = members.meteredLinks
+        let others = members.filter {
+            !$0.isSelf && $0.state == .alive && !$0.distance.isDistant && !metered.contains($0.name)
+        }.sorted { $0.name < $1.name }
         var found: [String: String] = [:]
         for member in others.filter({ $0.name > own }) + others.filter({ $0.name < own }) where found.count < count {
             let address = NodeAnnouncement(metadata: member.metadata).address

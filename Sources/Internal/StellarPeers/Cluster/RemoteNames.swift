@@ -5,6 +5,7 @@ import StellarRPC
 package import StellarState
 import StellarStore
 package import StellarSystem
+import Synchronization
 
 /// Keeps the ``ServiceDirectory`` up to date with the replicas of other nodes.
 ///
@@ -20,6 +21,8 @@ package struct RemoteNames: Sendable {
     static let crashGrace = Duration.seconds(10)
     /// How often to probe the machines of nodes that are down.
     static let probePeriod = Duration.seconds(1)
+    /// How often a metered node probes a machine that did not respond. Gossip reports at once if its daemon is back.
+    static let meteredProbePeriod = Duration.seconds(600)
     /// How often to refresh while all nodes are up, which restores replicas whose shutdown was never confirmed.
     package static let period = Duration.seconds(5)
 
@@ -32,6 +35,13 @@ package struct RemoteNames: Sendable {
     package var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
     /// Tries to connect to `host:port`, given the expected round trip.
     package var probe: @Sendable (String, Duration) async -> HostPresence
+
+    /// The machines that did not respond to their last probe.
+    private let silentNodes = SilentNodes()
+
+    private final class SilentNodes: Sendable {
+        let names = Mutex<Set<String>>([])
+    }
 
     package init(
         own: String,
@@ -67,6 +77,11 @@ package struct RemoteNames: Sendable {
                 }
             }
             group.addTask {
+                while (try? await clock.sleep(for: Self.meteredProbePeriod)) != nil {
+                    silentNodes.names.withLock { $0 = [] }
+                }
+            }
+            group.addTask {
                 let controller = Controller(
                     failure: "cannot probe other nodes",
                     interval: Self.period,
@@ -90,8 +105,10 @@ package struct RemoteNames: Sendable {
         for member in members { directory.setDistance(member.distance, of: member.name) }
         let down = Self.downMembers(among: members)
         let claims = down.isEmpty ? [] : SubnetTable(store.subnetClaims).standing
+        let skipped = members.contains { $0.isSelf && $0.isMetered } ? silentNodes.names.withLock { $0 } : []
         let silent = await Self.select(from: down) { member in
-            await !responds(member, gateway: claims.first { $0.node == member.name }?.subnet.gateway)
+            if skipped.contains(member.name) { return true }
+            return await !responds(member, gateway: claims.first { $0.node == member.name }?.subnet.gateway)
         }
         // A node may have come back during the probes.
         let stillDown = down.isEmpty ? [] : Self.downMembers(among: await gossip.members())
@@ -105,6 +122,7 @@ package struct RemoteNames: Sendable {
         let outdated = await outdatedReplicas(among: members, unavailable: unavailable)
         // Cancelled probes look like a node that does not respond.
         guard !Task.isCancelled else { return false }
+        silentNodes.names.withLock { $0 = unreachable }
         directory.setUnavailable(unavailable, keeping: Set(kept), excluding: Set(outdated))
         await setUnreachable(claims.filter { unreachable.contains($0.node) }.map(\.subnet))
         return !down.isEmpty

@@ -55,6 +55,8 @@ package struct ClusterMember: Sendable, Hashable {
     package var conflict: String?
     package var isSelf = false
     package var distance = NodeDistance()
+    /// See ``NodeView/isMetered``.
+    package var isMetered = false
     /// How long the node has been in its state.
     package var stateAge = Duration.zero
 
@@ -74,6 +76,19 @@ package struct ClusterMember: Sendable, Hashable {
         self.lastSeen = lastSeen
         self.conflict = conflict
         self.isSelf = isSelf
+    }
+}
+
+extension [ClusterMember] {
+    /// Whether this node looks for the nodes that are down. A metered node leaves that to any live node that is not metered.
+    package var searchesForMissingNodes: Bool {
+        !contains { $0.isSelf && $0.isMetered } || !contains { $0.state == .alive && !$0.isMetered }
+    }
+
+    /// The other members to which traffic is metered, at their end or at this node's.
+    package var meteredLinks: Set<String> {
+        let isMetered = contains { $0.isSelf && $0.isMetered }
+        return Set(filter { !$0.isSelf && (isMetered || $0.isMetered) }.map(\.name))
     }
 }
 

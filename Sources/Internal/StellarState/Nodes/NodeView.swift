@@ -70,6 +70,9 @@ package struct NodeView: Sendable, Hashable {
     /// Whether commands can be sent to the node: it is either this node or a reachable peer.
     package var isAvailable: Bool { isSelf || isReachable }
 
+    /// Whether the operator has labeled the node as paying for its traffic, so that background checks must be rare.
+    package var isMetered: Bool { labels["stellar.metered"] == "true" }
+
     /// Whether the node is this one, or a peer that is not even suspect.
     package var isAlive: Bool { isSelf || status == .alive }
 
@@ -215,10 +218,11 @@ extension [NodeView] {
     }
 
     /// The candidates to lead or store `key`, in their rendezvous order. Nodes that cannot write to their disks are
-    /// candidates only if no other node is available.
+    /// candidates only if no other node is available. Metered nodes come last, because an image copy can use up their plan.
     package func ranked(for key: String) -> [NodeView] {
         let fit = filter { $0.isAvailable && !$0.announcesUnfit }
         let candidates: [NodeView] = fit.isEmpty ? filter(\.isAvailable) : fit
-        return candidates.ranked(for: key, by: \.id)
+        let ranked = candidates.ranked(for: key, by: \.id)
+        return ranked.filter { !$0.isMetered } + ranked.filter(\.isMetered)
     }
 }

@@ -38,6 +38,12 @@ extension ReplicatedStore {
         }
     }
 
+    /// Whether this node pays for its traffic.
+    package var isMetered: Bool { state.withLock { $0.machine.meteredNodes.contains(node) } }
+
+    /// Sets the nodes that pay for their traffic. Gossip must get the same names.
+    package func setMeteredNodes(_ names: Set<String>) { update { $0.machine.meteredNodes = names } }
+
     private func receive(_ news: StoreGossipEvent) {
         switch news {
         case .message(let bytes):

@@ -46,6 +46,8 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// The probe interval while nothing changes. A probe is about 100 bytes, and ensures that no two nodes stay out of
     /// sync.
     package var probeAtRest = Duration.seconds(15)
+    /// The minimum time between a node's probes that may cross a metered link.
+    package var meteredProbeInterval = Duration.seconds(30)
     /// How long to wait for gossip to deliver missing writes before an exchange fetches them.
     package var gapTimeout = Duration.milliseconds(500)
     /// The minimum time between the starts of two exchanges. At 1000 writes per second, each carries about 1000

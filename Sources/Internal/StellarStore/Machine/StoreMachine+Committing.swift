@@ -114,12 +114,22 @@ extension StoreMachine {
     private mutating func passOn(_ run: StoreRun, isOwn: Bool = false) {
         guard !run.entries.isEmpty else { return }
         let message = StoreMessage.fresh(run).encoded()
-        if isOwn { remember(run, message) }
+        if isOwn {
+            remember(run, message)
+            sendOverMeteredLinks(message)
+        }
         effects.append(.broadcast(message, about: "\(run.origin) \(run.upTo.rawValue)"))
     }
 
     mutating func notice(_ vector: VersionVector) {
-        effects.append(.broadcast(StoreMessage.notice(holder: name, vector).encoded(), about: "notice \(name)"))
+        let message = StoreMessage.notice(holder: name, vector).encoded()
+        sendOverMeteredLinks(message)
+        effects.append(.broadcast(message, about: "notice \(name)"))
+    }
+
+    /// Sends one copy of a broadcast to each node that gossip leaves out. Gossip would deliver four to eight copies.
+    private mutating func sendOverMeteredLinks(_ message: [UInt8]) {
+        for node in alive where isLinkMetered(to: node) { effects.append(.send(message, to: node)) }
     }
 
     /// Forwards the results of exchanges: the entries if they fit in a message, and a notice that this node has them.
@@ -128,7 +138,7 @@ extension StoreMachine {
             learnt = []
             learntFrom = [:]
         }
-        guard !learnt.isEmpty, !alive.isEmpty else { return }
+        guard !learnt.isEmpty, !alive.isEmpty, !meteredNodes.contains(name) else { return }
         let bytes = learnt.reduce(1) { $0 + $1.encodedBytes }
         if learnt.count <= StoreLimits.learnt, bytes <= configuration.gossipBytes {
             let digest = learnt.reduce(into: StoreHash()) { $0.add($1.stamp.rawValue) }.value

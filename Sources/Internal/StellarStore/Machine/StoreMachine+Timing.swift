@@ -24,7 +24,7 @@ extension StoreMachine {
         resend(now: now, using: &random)
         if now.monotonic >= nextProbe { probe(now: now, using: &random) }
         guard let wanted = plan.take(now: now.monotonic), !wanted.isForGap || isBehind,
-            let peer = wanted.peer.flatMap({ alive.contains($0) ? $0 : nil }) ?? partner(using: &random)
+            let peer = wanted.peer.flatMap({ alive.contains($0) ? $0 : nil }) ?? partner(among: alive, using: &random)
         else { return }
         plan.began(with: peer, next: now.monotonic + configuration.exchangeInterval)
         effects.append(.exchange(with: peer, isFull: wanted.isFull))
@@ -51,7 +51,11 @@ extension StoreMachine {
         // Add jitter, so that nodes do not probe in lockstep.
         probeWait = min(probeWait * 2, configuration.probeAtRest)
         nextProbe = now.monotonic + probeWait + jitter(configuration.probeAfterChange, using: &random)
-        let target = probeTarget.flatMap { alive.contains($0) ? $0 : nil } ?? partner(using: &random)
+        // Every pair of nodes must compare now and then, or they could not purge tombstones.
+        let includesMetered = now.monotonic >= nextMeteredProbe
+        if includesMetered { nextMeteredProbe = now.monotonic + configuration.meteredProbeInterval }
+        let candidates = includesMetered ? alive : alive.filter { !isLinkMetered(to: $0) }
+        let target = probeTarget.flatMap { alive.contains($0) ? $0 : nil } ?? partner(among: candidates, using: &random)
         probeTarget = nil
         guard let target else { return }
         counters.probes += 1
@@ -69,10 +73,10 @@ extension StoreMachine {
 
     /// Picks a live node to sync with. Every second pick is a node that is known to have a store, because a gossip
     /// member may be other software or forged.
-    private mutating func partner(using random: inout some RandomNumberGenerator) -> String? {
+    private mutating func partner(among nodes: [String], using random: inout some RandomNumberGenerator) -> String? {
         takesProven.toggle()
-        let proven = takesProven ? alive.filter(hasStore) : []
-        return (proven.isEmpty ? alive : proven).randomElement(using: &random)
+        let proven = takesProven ? nodes.filter(hasStore) : []
+        return (proven.isEmpty ? nodes : proven).randomElement(using: &random)
     }
 
     func hasStore(_ node: String) -> Bool { members[node] != nil || known[node] != nil }

@@ -47,6 +47,8 @@ package struct StoreMachine: Sendable {
     var agesWritten: MonotonicTime
     /// The other live nodes, sorted by name.
     var alive: [String] = []
+    /// The nodes that pay for their traffic, which may include this one. Gossip does not carry broadcasts to or from them.
+    package var meteredNodes: Set<String> = []
     /// The version vector that each other node is known to have on disk.
     var known: [String: VersionVector] = [:]
     /// The last `seen` message of each node.
@@ -63,6 +65,8 @@ package struct StoreMachine: Sendable {
     var nextProbe: MonotonicTime
     /// The time between two probes; it grows while nothing changes.
     var probeWait: Duration
+    /// The time from which a probe may cross a metered link again.
+    var nextMeteredProbe: MonotonicTime
     /// Whether the next partner must be a node that is known to have a store.
     var takesProven = false
     /// The node to probe next; nil: any.
@@ -113,6 +117,7 @@ package struct StoreMachine: Sendable {
         plan = ExchangePlan()
         nextProbe = now.monotonic + configuration.probeAtRest
         probeWait = configuration.probeAtRest
+        nextMeteredProbe = now.monotonic
         nextPurge = now.monotonic + configuration.purgeInterval
         for entry in image.entries {
             if let held = contents[entry.key], !entry.supersedes(held) { continue }
@@ -217,6 +222,8 @@ package struct StoreMachine: Sendable {
         guard members[node] != nil else { return }
         effects.append(.store(.members([record(of: node, now: now)])))
     }
+
+    func isLinkMetered(to node: String) -> Bool { meteredNodes.contains(node) || meteredNodes.contains(name) }
 
     /// Returns the record that a member should have now.
     func record(of node: String, now: StoreTime) -> StoreMember {
