@@ -478,6 +478,8 @@ resumes_after_a_cut_and_a_closed_laptop() {
     eventually runs_version 5 v2
     deploys 0 succeeded succeeded unchanged succeeded succeeded
     all_order v4 v4 v4 v4 v4
+    # The repeated command is the same deploy.
+    sctl ls --output json | jq -e '[.items[].site.deploy] | unique | length == 1'
 }
 
 sites() {

@@ -21,6 +21,14 @@ public struct SitesDeployment: Sendable {
         var deployment: Deployment
         var plan: DeployPlan
 
+        /// Whether the site already has this release, although it may not have finished updating.
+        var hasRelease: Bool {
+            guard let current = target.current, current.state == .updating else { return plan.isEmpty }
+            let services = deployment.spec.app.services.filter { $0.replicas > 0 }.map(\.name)
+            return current.failure == nil && plan.changes.isEmpty
+                && Set(services) == Set(current.replicas.map(\.id.service))
+        }
+
         func verdict(after result: SiteResult) -> SiteWaves.Verdict {
             if result.outcome.isFailure { return .failed }
             if result.outcome == .waitingForNode { return .unknown }
@@ -236,12 +244,12 @@ public struct SitesDeployment: Sendable {
         id = resumedID ?? Self.newID(at: Date())
     }
 
-    /// The ID of an earlier run of this deploy, which some sites have finished. Using it again keeps them one deploy.
+    /// The ID of an earlier run of this deploy, which has reached some sites. Using it again keeps them one deploy.
     private var resumedID: String? {
-        let finished = prepared.filter(\.plan.isEmpty).compactMap(\.target.current?.site?.deploy)
+        let finished = prepared.filter(\.hasRelease).compactMap(\.target.current?.site?.deploy)
         // A rollback must be able to tell a site's new version from the one that it replaces.
-        let replaced = prepared.filter { !$0.plan.isEmpty }.compactMap(\.target.current)
-            .filter { $0.state != .updating && $0.failure?.outcome != .stopped }.compactMap(\.site?.deploy)
+        let replaced = prepared.filter { !$0.hasRelease }.compactMap(\.target.current)
+            .filter { $0.failure?.outcome != .stopped }.compactMap(\.site?.deploy)
         let newest = prepared.compactMap(\.target.current?.site?.deploy).max()
         return finished.max().flatMap { $0 == newest && !replaced.contains($0) ? $0 : nil }
     }
@@ -276,7 +284,7 @@ public struct SitesDeployment: Sendable {
             guard !wave.isEmpty else { break }
             let outcomes = await wave.mapConcurrently(until: { $0.outcome.isFailure }) { entry in
                 var deployment = entry.deployment
-                if !entry.plan.isEmpty { deployment.siteDeploy = id }
+                if !entry.hasRelease { deployment.siteDeploy = id }
                 let (site, version) = (entry.target.site, entry.target.current?.version)
                 return await SiteResult(changing: site, from: version, progress: progress, with: deployment.run)
             }

@@ -165,7 +165,8 @@ struct SiteTests {
                 #"""
                 echo bad > version; ends 9 'rolled_back skipped skipped' deploy --sites
                 echo v2 > version; ends 10 'succeeded succeeded waiting_for_node' deploy --sites
-                echo v3 > version; ends 10 'succeeded succeeded waiting_for_node' deploy --sites
+                echo v3 > version; ends 10 'waiting_for_node' deploy --site c; id=$(jq -r .deploy ~/out); sleep 1
+                ends 10 'succeeded succeeded waiting_for_node' deploy --sites; test $(sctl ls | grep -c $id) = 3
                 """#
             )
             try await expectEqual(lab.pages(posting: "one").last, "v1 hello-c one-c")
