@@ -54,7 +54,10 @@ function apps() {
 /** One card for each project that runs at sites. */
 function sites() {
   const projects = Map.groupBy(state.apps.filter(app => app.site), app => app.site.project);
-  const lastContact = app => (app.last_seen ? ago(app.last_seen) : app.replicas.some(replica => replica.status.state === 'unknown') ? 'Unknown' : 'Now');
+  function lastContact(app) {
+    const away = state.nodes.find(node => node.status !== 'alive' && app.replicas.some(replica => replica.node === node.name));
+    return away ? (away.last_seen ? ago(away.last_seen) : 'Unknown') : 'Now';
+  }
   const row = app => [
     h('b', h('a', { href: path`#/apps/${app.name}` }, app.site.name)), status(appStatus(app)),
     `${app.site.deploy ?? '–'}${app.waiting_for_node ? ' (pending)' : ''}`, lastContact(app), h('div.urls', urls(app)),

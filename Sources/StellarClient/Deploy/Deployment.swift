@@ -94,12 +94,10 @@ public struct Deployment: Sendable {
         ).builds
         builds = selection.needed(builds, by: self.spec.app)
         let foreign = project.foreignEnvFiles
-        try project.checkMounts(excluding: foreign + project.foreignSiteFiles)
-        // All sites get the same image, which must not have their values.
-        let sites = project.document.site == nil ? [] : project.siteFilePatterns
+        try project.checkMounts(excluding: foreign)
         for (index, build) in builds.enumerated() {
             let context = build.settings.context
-            builds[index].excludedFiles = (foreign + sites).filter { $0.isPath(below: context) }.map {
+            builds[index].excludedFiles = (foreign + project.siteFiles).filter { $0.isPath(below: context) }.map {
                 $0.pathParts.dropFirst(context.pathParts.count).joined(separator: "/")
             }
         }

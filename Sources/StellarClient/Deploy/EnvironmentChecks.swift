@@ -19,24 +19,23 @@ extension ComposeProject {
         }
     }
 
-    /// The patterns of real paths that match all site files.
-    var siteFilePatterns: [String] {
+    /// The paths of all site files, if this is a site or an environment. Its images are for other sites too.
+    var siteFiles: [String] {
+        guard document.site != nil || environment != nil else { return [] }
         let top = directory.realPath ?? directory
-        return (document.sites?.patterns ?? []).map { top + $0.dropFirst(directory.count) }
+        return (document.sites?.allPaths ?? []).map { top + $0.dropFirst(directory.count) }
     }
 
-    /// The real path of another site's file, unless Git tracks it. It stands for all, because they share a directory.
-    var foreignSiteFiles: [String] {
-        guard let site = document.site, let sites = document.sites else { return [] }
-        return sites.names.filter { $0 != site }.prefix(1).compactMap { sites.path(of: $0).realPath }
-            .filter { !isTrackedByGit($0) }
-    }
-
-    /// Throws if a read-only mount would upload one of the ``foreignEnvFiles``. A writable one asks about untracked files.
+    /// Throws if a read-only mount would upload one of the ``foreignEnvFiles``, or another site's file that Git does not
+    /// track. A writable one asks about untracked files.
     func checkMounts(excluding files: [String]) throws {
+        let own = document.site.flatMap { document.sites?.path(of: $0).realPath }
         for source in Set(document.contentMounts.map(\.volume.source)).sorted() {
             let path = try localPath(of: source).path
-            guard let file = files.first(where: { $0.isPath(below: path) })?.pathParts.last else { continue }
+            let foreign =
+                files.first { $0.isPath(below: path) }
+                ?? siteFiles.first { $0 != own && $0.isPath(below: path) && !isTrackedByGit($0) }
+            guard let file = foreign?.pathParts.last else { continue }
             throw ComposeError(
                 "the mount \(source) would upload \(file), which is not for \(app.name). Mount a subdirectory, or build the files into the image"
             )

@@ -5,7 +5,7 @@ struct SiteWaves {
         case passed, failed
         /// The site was cut off before it had finished.
         case unknown
-        /// Nothing runs there.
+        /// Nothing runs there, or the release does not concern the site.
         case untested
     }
 
@@ -26,11 +26,12 @@ struct SiteWaves {
 
     /// The next wave; empty if the deploy is over.
     func next(online: Set<String>) -> [String] {
-        guard !verdicts.contains(.failed) else { return [] }
-        let passed = verdicts.count { $0 == .passed }
+        let (passed, lost) = (verdicts.count { $0 == .passed }, verdicts.count { $0 == .unknown })
+        // The release itself may be what takes the sites offline.
+        guard !verdicts.contains(.failed), lost < 2 || passed >= lost else { return [] }
         let reachable = remaining.filter(online.contains)
         // Nothing can take a release back from a site that has fetched it and gone offline again.
-        if reachable.isEmpty { return passed == 0 && verdicts.contains(.unknown) ? [] : remaining }
+        if reachable.isEmpty { return passed == 0 && lost > 0 ? [] : remaining }
         return Array(reachable.prefix(passed == 0 ? 1 : passed == 1 ? quarter : .max))
     }
 }

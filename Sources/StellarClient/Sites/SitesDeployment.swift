@@ -29,10 +29,13 @@ public struct SitesDeployment: Sendable {
                 && Set(services) == Set(current.replicas.map(\.id.service))
         }
 
-        func verdict(after result: SiteResult) -> SiteWaves.Verdict {
+        /// Whether the deploy changes the site, or has done so in an earlier run.
+        func isPart(of deploy: String) -> Bool { !hasRelease || target.current?.site?.deploy == deploy }
+
+        func verdict(on deploy: String, after result: SiteResult) -> SiteWaves.Verdict {
             if result.outcome.isFailure { return .failed }
             if result.outcome == .waitingForNode { return .unknown }
-            return plan.steps.allSatisfy { $0.action == .remove } ? .untested : .passed
+            return !isPart(of: deploy) || plan.steps.allSatisfy { $0.action == .remove } ? .untested : .passed
         }
     }
 
@@ -271,8 +274,10 @@ public struct SitesDeployment: Sendable {
         var uploaded = self
         try await uploaded.upload()
         let (entries, id) = (uploaded.prepared, uploaded.id ?? "")
-        let hasFailed = { (entry: Prepared) in entry.target.current?.failure != nil }
-        var waves = SiteWaves((entries.filter(hasFailed) + entries.filter { !hasFailed($0) }).map(\.target.site.name))
+        let ranks = entries.map {
+            (!$0.isPart(of: id) ? 2 : $0.target.current?.failure == nil ? 1 : 0, $0.target.site.name)
+        }
+        var waves = SiteWaves(ranks.sorted(by: <).map(\.1))
         var results: [SiteResult] = []
         var nodes = targets.flatMap(\.nodes)
         while !waves.remaining.isEmpty {
@@ -288,11 +293,13 @@ public struct SitesDeployment: Sendable {
                 let (site, version) = (entry.target.site, entry.target.current?.version)
                 return await SiteResult(changing: site, from: version, progress: progress, with: deployment.run)
             }
-            for (entry, result) in zip(wave, outcomes) { waves.record(entry.verdict(after: result), of: result.site) }
+            for (entry, result) in zip(wave, outcomes) {
+                waves.record(entry.verdict(on: id, after: result), of: result.site)
+            }
             results += outcomes
         }
         let failed = results.filter(\.outcome.isFailure).map(\.site)
-        let reason = failed.isEmpty ? "it is offline, and no site has passed" : nil
+        let reason = failed.isEmpty ? "the sites before it lost their links during the update" : nil
         let skipped = entries.map(\.target.site).filter { waves.remaining.contains($0.name) }
         return SitesResult(
             deploy: id,

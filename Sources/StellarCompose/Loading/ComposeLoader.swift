@@ -61,6 +61,14 @@ package struct ComposeLoader {
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
             return ProjectOutline(problem: ComposeError(diagnostics: [context.sources.locate(error)]))
         }
+        let sites = SiteFiles(in: directory, environment: projectEnvironment, files: files)
+        // Otherwise a command for the site `staging` would act on that environment.
+        if let site, projectName == nil, !found.paths.isEmpty, !sites.names.contains(site) {
+            let file = context.displayName(of: sites.path(of: site))
+            return ProjectOutline(
+                problem: ComposeError("this project has no site \(quoted(site)): \(file) does not exist")
+            )
+        }
         let model = ModelReader(
             context: context,
             projectDirectory: directory,
@@ -74,7 +82,7 @@ package struct ComposeLoader {
             composeName: withSite(name),
             services: Normalizer.serviceSections.flatMap(keys),
             volumes: keys(of: "volumes"),
-            sites: SiteFiles(in: directory, environment: projectEnvironment, files: files)
+            sites: sites
         )
     }
 
@@ -105,6 +113,13 @@ package struct ComposeLoader {
             context.variableFiles[member.name] = path
         }
         context.siteVariables[SiteFiles.variable] = site
+        // Only the user's own choice of files may decide which directories the project can read.
+        if context.siteVariables.removeValue(forKey: "COMPOSE_FILE") != nil {
+            context.fail(
+                "\(context.displayName(of: path)) cannot set COMPOSE_FILE; use COMPOSE_PROFILES instead",
+                at: nil
+            )
+        }
     }
 
     private func locate(context: LoadContext) -> Found {
@@ -203,26 +218,7 @@ package struct ComposeLoader {
         let parsed = paths.compactMap { context.parse($0, for: nil) }
         guard !paths.isEmpty, parsed.count == paths.count else { return project }
         describe(found, in: &project, context: context)
-        if let environment = projectEnvironment, let path = found.envFiles.first(where: environment.isForeign) {
-            context.fail(
-                "the environment \(environment) never reads \(context.displayName(of: path)); leave out --env-file",
-                at: nil
-            )
-            return project
-        }
-        if let environment = projectEnvironment, found.envFiles.isEmpty, !project.environments.contains(environment) {
-            let own =
-                environment.composeFiles(beside: paths[0]).prefix(1).map(context.displayName) + [
-                    context.path(replacing: ".env")
-                ]
-            let others = project.environments.map(\.name).joined(separator: ", ").nonEmpty.map { "Use one of: \($0). " }
-            let problem =
-                remembered == nil
-                ? "this project has no environment \(environment). \(others ?? "")To add it, create"
-                : "the app is the environment \(environment) of a project. If this is another one, add -p NAME. Otherwise copy"
-            context.fail("\(problem) \(own.joined(separator: " or "))", at: nil)
-            return project
-        }
+        guard checkEnvironment(of: project, found: found, context: context) else { return project }
 
         project.name = name(
             files: parsed,
@@ -267,6 +263,31 @@ package struct ComposeLoader {
         project.inputs = context.inputs.filter { !$0.name.hasPrefix("COMPOSE_") }
         project.variableFiles = context.variableFiles
         return project
+    }
+
+    /// Returns false after reporting that the environment has no files, or would read those of another.
+    private func checkEnvironment(of project: ComposeModel, found: Found, context: LoadContext) -> Bool {
+        if let environment = projectEnvironment, let path = found.envFiles.first(where: environment.isForeign) {
+            context.fail(
+                "the environment \(environment) never reads \(context.displayName(of: path)); leave out --env-file",
+                at: nil
+            )
+            return false
+        }
+        if let environment = projectEnvironment, found.envFiles.isEmpty, !project.environments.contains(environment) {
+            let own =
+                environment.composeFiles(beside: found.paths[0]).prefix(1).map(context.displayName) + [
+                    context.path(replacing: ".env")
+                ]
+            let others = project.environments.map(\.name).joined(separator: ", ").nonEmpty.map { "Use one of: \($0). " }
+            let problem =
+                remembered == nil
+                ? "this project has no environment \(environment). \(others ?? "")To add it, create"
+                : "the app is the environment \(environment) of a project. If this is another one, add -p NAME. Otherwise copy"
+            context.fail("\(problem) \(own.joined(separator: " or "))", at: nil)
+            return false
+        }
+        return true
     }
 
     /// Returns false after reporting why a site's name cannot be added to that of the project, which has just been read.

@@ -6,24 +6,27 @@ package struct SiteFiles: Sendable {
     static let variable = "SITE"
     private static let ending = ".env"
 
-    /// The absolute path of the directory `sites`.
-    private let top: String
     /// The absolute path of the directory with the environment's sites.
-    package let directory: String
-    /// The names of the sites, sorted.
+    private let directory: String
+    /// The names of the environment's sites, sorted.
     package let names: [String]
+    /// The absolute paths of the site files of all environments.
+    package let allPaths: [String]
 
     init(in project: String, environment: ProjectEnvironment?, files: any ProjectFiles) {
-        top = LexicalPath.absolute("sites", in: project)
+        func sites(in directory: String) -> [String] {
+            files.names(in: directory).filter { $0.hasSuffix(Self.ending) && !$0.hasPrefix(".") }.sorted()
+        }
+        let top = LexicalPath.absolute("sites", in: project)
         directory = top + (environment.flatMap { $0 == .production ? nil : "/\($0)" } ?? "")
-        names = files.names(in: directory).filter { $0.hasSuffix(Self.ending) && !$0.hasPrefix(".") }
-            .map { String($0.dropLast(Self.ending.count)) }.sorted()
+        names = sites(in: directory).map { String($0.dropLast(Self.ending.count)) }.sorted()
+        let environments = files.names(in: top).compactMap { try? ProjectEnvironment($0) }.map { "\(top)/\($0)" }
+        allPaths = ([top] + environments.sorted()).flatMap { directory in
+            sites(in: directory).map { "\(directory)/\($0)" }
+        }
     }
 
     package func path(of site: String) -> String { "\(directory)/\(site)\(Self.ending)" }
-
-    /// The patterns of absolute paths that match the site files of all environments.
-    package var patterns: [String] { ["\(top)/*\(Self.ending)", "\(top)/*/*\(Self.ending)"] }
 
     /// Says why a site cannot have this name; nil if it can.
     static func problem(withName site: String, project: String, environments: [ProjectEnvironment]) -> String? {

@@ -21,10 +21,15 @@ public struct Site: Sendable, Hashable {
 
     /// Reads an app's labels. Returns nil if it is not the app of a site.
     public init?(app: String, labels: Labels) {
-        guard let name = labels[Self.appLabel], app.hasSuffix("-\(name)") else { return nil }
+        guard let name = labels[Self.appLabel], !name.isEmpty, app.hasSuffix("-\(name)") else { return nil }
         self.name = name
         project = String(app.dropLast(name.count + 1))
-        deploy = labels[Self.deployLabel]
+        deploy = labels[Self.deployLabel].flatMap { Self.isDeployID($0) ? $0 : nil }
+    }
+
+    /// Whether a text has the form of ``deploy``.
+    package static func isDeployID(_ text: String) -> Bool {
+        text.map { $0.isASCII && $0.isNumber ? "0" : $0 }.elementsEqual("00000000-000000")
     }
 }
 

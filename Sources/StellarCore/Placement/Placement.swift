@@ -214,6 +214,8 @@ public struct PlacementInput: Sendable, Hashable {
     package var cordoned: Set<String> = []
     /// The IDs of the ``unavailable`` nodes that are reachable.
     package var responding: Set<String> = []
+    /// The IDs of the ``unavailable`` nodes that would accept replicas if they responded.
+    package var offline: Set<String> = []
     /// Whether no command asked for this placement. A global service then skips nodes that have no room, instead of
     /// failing, and stays on nodes that have lost its device.
     package var isAutomatic = false

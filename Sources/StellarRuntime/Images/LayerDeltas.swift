@@ -24,10 +24,16 @@ package final class LayerDeltas: Sendable {
     /// How many images are read to find a base for one with a new name. Few apps build more.
     static let maximumComparedImages = 8
 
+    private final class Progress: Sendable {
+        let hasBegun = Atomic(false)
+    }
+
     private let runtime: ContainerRuntime
     private let directory: String
     /// The domain of each layer that is being received, and nil for each that is being sent.
     private let transfers = Mutex<[String?]>([])
+    /// The bytes that running transfers may still write.
+    private let reservedBytes = Atomic<Int64>(0)
 
     /// The directories of broken transfers, by domain and digest. There are at most ``maximumReceives``.
     private let parts = Mutex<[[String]: (home: String, time: ContinuousClock.Instant)]>([:])
@@ -76,6 +82,7 @@ package final class LayerDeltas: Sendable {
         _ sink: (Data) async throws -> Void
     ) async throws -> Bool {
         var isReceived = false
+        let progress = Progress()
         let key = [domain, layer.digest.description]
         // Only a distant node uses rsync even without a base.
         let resumes = source.prefersRsync(hasBase: false)
@@ -98,18 +105,23 @@ package final class LayerDeltas: Sendable {
                 }
                 var sandbox = sandbox
                 sandbox.maximumFileSize = layer.size
-                try await source.rsync(layer) {
+                try await source.rsync(layer) { input, output in
                     try await receive(
                         LayerRsync.receiving(path, size: layer.size),
                         in: sandbox,
-                        input: $0,
-                        output: $1
+                        input: {
+                            let bytes = try await input()
+                            progress.hasBegun.store(true, ordering: .relaxed)
+                            return bytes
+                        },
+                        output: output
                     )
                 }
                 isReceived = true
                 try await read(path, size: layer.size, in: sandbox, sink)
             }
-        } catch  where isBrokenLink(error) && !Task.isCancelled {
+        } catch  where isBrokenLink(error) && !Task.isCancelled && progress.hasBegun.load(ordering: .relaxed) {
+            // A sender that has not begun may only be slow to copy the layer, which a plain transfer does not need.
             throw ImageError(.unavailable, "the link failed during the transfer of \(layer.digest)")
         } catch  where !isReceived && !isInterruption(error) {
             runtime.logger.info(
@@ -120,13 +132,19 @@ package final class LayerDeltas: Sendable {
         return isReceived
     }
 
-    /// Returns false if there is no room for another part. Deletes the parts that have expired.
-    private func keepPart(in home: String, as key: [String]) -> Bool {
+    /// Deletes what broken transfers have left, if that was a day ago, or if disk space is short.
+    package func discardOldParts(isDiskShort: Bool) {
         parts.withLock { parts in
-            for (key, part) in parts where .now - part.time > Self.partLifetime {
+            for (key, part) in parts where isDiskShort || .now - part.time > Self.partLifetime {
                 try? FileManager.default.removeItem(atPath: part.home)
                 parts[key] = nil
             }
+        }
+    }
+
+    /// Returns false if there is no room for another part.
+    private func keepPart(in home: String, as key: [String]) -> Bool {
+        parts.withLock { parts in
             guard parts.count < Self.maximumReceives, parts[key] == nil else { return false }
             parts[key] = (home, .now)
             return true
@@ -211,11 +229,13 @@ package final class LayerDeltas: Sendable {
                 if let index = transfers.firstIndex(of: domain) { transfers.remove(at: index) }
             }
         }
+        let reserved = reservedBytes.add(room, ordering: .relaxed).newValue
+        defer { reservedBytes.subtract(room, ordering: .relaxed) }
         let home = "\(directory)/\(UUID().uuidString)"
         try Disk.makeDirectory(home, mode: 0o700)
         var failure: (any Error)?
         do {
-            if let shortage = DiskRoom(at: home)?.shortage(for: UInt64(clamping: room)) {
+            if let shortage = DiskRoom(at: home)?.shortage(for: UInt64(clamping: reserved)) {
                 throw StellarError(.resourceExhausted, "no room for a copy of the layer: \(shortage)")
             }
             try Disk.replace("\(home)/layer", with: "")

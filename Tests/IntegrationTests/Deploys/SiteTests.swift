@@ -120,6 +120,7 @@ struct SiteTests {
                 sctl exec --site a web -- test ! -e /app/sites/b.env
                 refused 'add --site a' deploy -p shop-a --yes
                 refused 'acts on one site' stop --sites
+                refused 'has no site "d"' stop --site d --yes
                 """#
             )
             try await expectEqual(lab.pages(posting: "one"), Self.sites.map { "v1 hello-\($0) one-\($0)" })

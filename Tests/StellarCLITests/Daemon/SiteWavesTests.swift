@@ -34,6 +34,11 @@ struct SiteWavesTests {
     }
 
     @Test func offlineSitesDoNotGetAReleaseThatNoOnlineSiteHasFinished() {
-        #expect(waves("abc", offline: "c", ["a": .unknown, "b": .unknown]) == ["a", "b"])
+        #expect(waves("ab", offline: "b", ["a": .unknown]) == ["a"])
+    }
+
+    @Test func aReleaseThatTakesSitesOfflineStops() {
+        #expect(waves("abcde", ["a": .unknown, "b": .unknown]) == ["a", "b"])
+        #expect(waves("abcde", ["b": .unknown, "c": .unknown]) == ["a", "bc"])
     }
 }

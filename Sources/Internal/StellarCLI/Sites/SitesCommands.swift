@@ -28,11 +28,14 @@ extension Deploy {
         }
         let result = try await SitesProgress(globals, isVerbose: verbose).run(deployment.run)
         var notes = ["To go on, fix the problem and repeat the deploy."]
-        if result.outcome == .failed, let apps = try? await client.sites(of: prepared.project),
-            let updated = apps.filter({ $0.version ?? 0 > 1 && $0.site?.deploy == result.deploy }).nonEmpty
-        {
-            let remedy = Remedy("rollback", "--sites", "-p", prepared.project, result.deploy)
-            notes.append("To undo it at \(SiteMessages.list(updated.compactMap(\.site?.name))): \(remedy)")
+        if result.outcome == .failed, let apps = try? await client.sites(of: prepared.project) {
+            // A site that had this deploy before must not go back because a new site or a new secret has failed.
+            let changed = Set(deployment.plans.filter { !$0.plan.isEmpty }.map(\.site.name))
+            let running = apps.filter { $0.site?.deploy == result.deploy }
+            let updated = running.filter { $0.version ?? 0 > 1 }.compactMap(\.site?.name).filter(changed.contains)
+            let selection = updated.count == running.count ? [] : updated
+            let remedy = Remedy(undoing: result.deploy, of: prepared.project, at: selection)
+            if !updated.isEmpty { notes.append("To undo it at \(SiteMessages.list(updated)): \(remedy)") }
         }
         try result.check("deploy", notesAfterFailure: notes)
     }
@@ -49,14 +52,13 @@ extension ApplicationsRollback {
                     + "\(Remedy("rollback", sites[0].app, withData ? "--with-data" : "VERSION"))"
             )
         }
-        guard let deploy = name, deploy.wholeMatch(of: /[0-9]{8}-[0-9]{6}/) != nil else {
-            let selection = names.isEmpty ? ["--sites"] : ["--site", names.joined(separator: ",")]
-            let running = Dictionary(grouping: sites) { $0.deploy ?? "" }.sorted { $0.key > $1.key }
+        guard let deploy = name, Site.isDeployID(deploy) else {
+            let running = Dictionary(grouping: sites, by: \.deploy)
             throw Failure(
                 "name the deploy to undo",
-                notes: running.map { deploy, sites in
-                    "At \(SiteMessages.list(sites.map(\.name))): "
-                        + "\(Remedy(arguments: ["rollback"] + selection + ["-p", project, deploy]))"
+                notes: running.keys.compactMap(\.self).sorted(by: >).map { deploy in
+                    let sites = SiteMessages.list(running[deploy]?.map(\.name) ?? [])
+                    return "At \(sites): \(Remedy(undoing: deploy, of: project, at: names))"
                 }
             )
         }
@@ -77,5 +79,13 @@ extension ApplicationsRollback {
             )
         }
         try result.check("rollback")
+    }
+}
+
+extension Remedy {
+    /// - Parameter sites: none for all.
+    fileprivate init(undoing deploy: String, of project: String, at sites: [String]) {
+        let selection = sites.isEmpty ? ["--sites"] : ["--site", sites.joined(separator: ",")]
+        self.init(arguments: ["rollback"] + selection + ["-p", project, deploy])
     }
 }

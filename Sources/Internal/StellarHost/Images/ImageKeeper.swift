@@ -246,6 +246,7 @@ package final class ImageKeeper: PullSettings {
         // Remove images first, because the write below fails on a full disk.
         let disk = try await runtime.imageDisk()
         let isFull = disk?.isUnderPressure ?? false
+        exchange.deltas.discardOldParts(isDiskShort: isFull)
         try await remove(try await expiredImages(isFull ? .diskPressure : .routine, deletedTags: []))
         try await keepRoomForNextDeploy()
         if await cluster.nodes().ranked(for: "images").first?.isSelf == true {

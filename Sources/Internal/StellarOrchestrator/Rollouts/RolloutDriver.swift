@@ -20,7 +20,7 @@ struct RolloutDriver {
         }
     }
 
-    private static let linkRetryDelay = Duration.seconds(5)
+    private static let linkBackoff = Backoff(from: .seconds(5), to: .seconds(60))
 
     private let name: String
     private let command: AppVersion.Write
@@ -40,8 +40,10 @@ struct RolloutDriver {
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
-    /// Whether the app's nodes are known to have had their chance to get the new images.
-    private var hasImages = false
+    /// The nodes that have had their chance to get the new images.
+    private var supplied: Set<String> = []
+    /// The last pause for a broken link.
+    private var linkDelay = Duration.zero
     /// Whether this driver has seen the rollout fail.
     private var hasAborted = false
     /// The last progress message of each staged service that is waiting.
@@ -92,14 +94,17 @@ struct RolloutDriver {
         guard desired.isUndecided else { return true }
         let all = await context.nodes()
         guard !desired.isWaitingForAllNodes(available: all.availableIDs) else {
-            hasImages = false
+            supplied = []
+            linkDelay = .zero
             try await wait(forNodesOf: desired.placedServices, in: desired, version)
             return false
         }
         let own = Set(desired.assignment.entries.map(\.node))
         let nodes = all.filter { $0.isAvailable && own.contains($0.id) }
         // A command has just pulled the images, unless a slow link has broken meanwhile.
-        guard !hasImages, watcher == nil || nodes.allSatisfy(\.distance.isDistant) else { return true }
+        guard !supplied.isSuperset(of: nodes.map(\.id)), watcher == nil || nodes.allSatisfy(\.distance.isDistant) else {
+            return true
+        }
         let (context, name, progress) = (context, name, progress)
         let problem: String? = try await race {
             try await context.scheduler.supplyImages(of: desired, to: nodes, progress)
@@ -110,23 +115,32 @@ struct RolloutDriver {
             }
             return "the app has changed"
         }
-        hasImages = problem == nil
-        if let problem, context.cache.current.versions[name] == version {
+        if let problem {
+            guard context.cache.current.versions[name] == version else { return false }
             try await waitForLink(because: "its images have not arrived: \(problem)")
+        } else {
+            supplied.formUnion(nodes.map(\.id))
+            restartDeadlines()
+            // A replica that lacked its image must be started again before it is judged.
+            if watcher == nil, !failures.isEmpty { dispatched = nil }
         }
-        monitor = RolloutMonitor(context: context, progress: progress)
-        lastStageProgress = context.clock.now
-        // A replica that lacked its image must be started again before it is judged.
-        if hasImages, watcher == nil, !failures.isEmpty { dispatched = nil }
         return false
     }
 
+    /// Keeps the time of a wait from counting against the release.
+    private mutating func restartDeadlines() {
+        monitor = RolloutMonitor(context: context, progress: progress)
+        lastStageProgress = context.clock.now
+    }
+
     /// Pauses before the next try. A user does not wait for that, and the ``RolloutController`` then takes over.
-    private func waitForLink(because reason: String) async throws {
+    private mutating func waitForLink(because reason: String) async throws {
         if let watcher {
             throw AppError(outcome: .waitingForNode, "\(name) is waiting, because \(reason). \(watcher.outlook)")
         }
-        try await context.clock.sleep(for: Self.linkRetryDelay)
+        linkDelay = Self.linkBackoff.delay(after: linkDelay)
+        try await context.clock.sleep(for: linkDelay)
+        restartDeadlines()
     }
 
     /// The first of ``failures`` that counts. The monitor judges a replica that may have exited for lack of a dependency.
@@ -320,8 +334,7 @@ struct RolloutDriver {
             nodes = await context.nodes()
         } while context.cache.current.versions[name] == version
             && services.allSatisfy { desired.isAbsent($0, available: nodes.availableIDs) }
-        monitor = RolloutMonitor(context: context, progress: progress)
-        lastStageProgress = context.clock.now
+        restartDeadlines()
     }
 
     /// Starts, finishes or fails the steps of the staged services, and ends the stages that have nothing left to wait for.

@@ -126,6 +126,10 @@ struct Scheduler {
         for (index, node) in input.unavailable.enumerated() where store.isForgotten(node.id) {
             input.unavailable[index].labels[NodeGroups.label] = NodeGroups.pending
         }
+        input.offline = Set(
+            unavailable.filter { !$0.isAvailable || excluded[$0.id] != nil }.map(\.id)
+                .filter { store.reasonAgainst($0) == nil && !store.isForgotten($0) }
+        )
         input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
@@ -160,16 +164,19 @@ struct Scheduler {
 
     /// Pulls the images of a rollout on nodes that may have missed its start.
     ///
-    /// - Returns: why none of the nodes that need images can get them now; nil if one can, or if waiting would not help.
+    /// - Returns: why a changed service cannot get its image on any of its nodes now; nil if all can, or if waiting would not help.
     func supplyImages(
         of desired: DesiredApp,
         to nodes: [NodeView],
         _ progress: @escaping ProgressHandler
     ) async throws -> String? {
         let plan = AppPlan(from: nil, to: desired.rolledOut)
-        let isNodeMissing = await !context.members().allSatisfy(\.isAvailable)
+        let isNodeMissing = await !context.members().withoutSites(otherThan: desired.app.site?.name).allSatisfy(
+            \.isAvailable
+        )
         let results = try await pull(on: nodes, progress, images: plan.images(on:))
-        let reasons = results.compactMap { _, result -> String? in
+        let reasons = Dictionary(uniqueKeysWithValues: results.map { ($0.node, $0.result) }).compactMapValues {
+            result -> String? in
             switch result {
             case .done: return nil
             case .unavailable(let error): return error.isOutage ? error.message : nil
@@ -180,7 +187,10 @@ struct Scheduler {
                 return mayReturn || StellarError(failure.code, "").isOutage ? failure.reason : nil
             }
         }
-        return reasons.count == results.count ? reasons.first : nil
+        let homes = desired.services.map(\.name).filter(desired.changesContainers).map {
+            desired.nodes(of: $0).intersection(nodes.map(\.id))
+        }
+        return homes.filter { $0.isSubset(of: reasons.keys) }.joined().min().flatMap { reasons[$0] }
     }
 
     private func pull(

@@ -36,11 +36,10 @@ extension DesiredApp {
     /// Places the app. If it belongs to a site that is offline, its new replicas wait for that site's nodes.
     private func placeAtSite(_ input: PlacementInput, keeping previous: Assignment) throws -> Assignment {
         var input = input
-        func isAtSite(_ node: Node) -> Bool {
-            app.site.map { $0.name == node.labels[Site.nodeLabel] } == true && node.group != NodeGroups.pending
-        }
-        if !input.nodes.contains(where: isAtSite) {
-            let offline = input.unavailable.filter { isAtSite($0) && !input.cordoned.contains($0.id) }
+        if let site = app.site?.name, !input.nodes.contains(where: { $0.labels[Site.nodeLabel] == site }) {
+            let offline = input.unavailable.filter {
+                $0.labels[Site.nodeLabel] == site && input.offline.contains($0.id)
+            }
             input.nodes += offline
             input.unavailable.removeAll(where: offline.contains)
         }
