@@ -166,7 +166,7 @@ package final class OrchestratorContext: Sendable {
     package func nodesWithUnseenChanges(to app: String? = nil) async -> [NodeView] {
         let members = await members()
         let running = Set(app.flatMap { cache.current.apps[$0] }?.assignment.entries.map(\.node) ?? [])
-        return members.filter { !$0.isAvailable && (members.isMinority || running.contains($0.id)) }
+        return members.filter { members.isMinority ? !$0.isAlive : !$0.isAvailable && running.contains($0.id) }
     }
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }

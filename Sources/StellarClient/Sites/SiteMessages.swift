@@ -21,10 +21,12 @@ package struct SiteMessages {
         }
     }
 
-    /// Each message, followed by its sites unless all have it.
+    /// Each message, followed by its sites unless they are obvious.
     package var lines: [String] {
         groups.map { text, pattern, sites in
-            (sites.count == 1 ? text : pattern) + (sites.count == siteCount ? "" : " (at \(Self.list(sites)))")
+            guard sites.count > 1 else { return text + (siteCount == 1 || text != pattern ? "" : " (at \(sites[0]))") }
+            if text != pattern { return "\(pattern) (SITE is each of \(Self.list(sites)))" }
+            return text + (sites.count == siteCount ? "" : " (at \(Self.list(sites)))")
         }
     }
 

@@ -29,20 +29,28 @@ public struct SitesDeployment: Sendable {
                 && Set(services) == Set(current.replicas.map(\.id.service))
         }
 
-        /// Whether the deploy changes the site, or has done so in an earlier run.
-        func isPart(of deploy: String) -> Bool { !hasRelease || target.current?.site?.deploy == deploy }
+        /// Whether the site runs anything that the deploy changes, or has changed in an earlier run.
+        func tests(_ deploy: String) -> Bool {
+            (!hasRelease || target.current?.site?.deploy == deploy) && plan.steps.contains { $0.action != .remove }
+        }
+
+        /// Lower goes first. An update that has not been judged, or that has failed, says most about a release.
+        func rank(in deploy: String) -> Int {
+            guard tests(deploy) else { return 3 }
+            return target.current?.state == .updating ? 0 : target.current?.failure != nil ? 1 : 2
+        }
 
         func verdict(on deploy: String, after result: SiteResult) -> SiteWaves.Verdict {
             if result.outcome.isFailure { return .failed }
             if result.outcome == .waitingForNode { return .unknown }
-            return !isPart(of: deploy) || plan.steps.allSatisfy { $0.action == .remove } ? .untested : .passed
+            return result.outcome != .skipped && tests(deploy) ? .passed : .untested
         }
     }
 
     private let client: ClusterClient
     private let targets: [Target]
     private var prepared: [Prepared] = []
-    /// The orphaned sites, and the offline ones that cannot be prepared.
+    /// The orphaned and stopped sites, and the offline ones that cannot be prepared.
     private var leftOut: [SiteResult]
     /// See `Site.deploy`; nil until the images are in the cluster.
     private var id: String?
@@ -59,7 +67,7 @@ public struct SitesDeployment: Sendable {
         for entry in prepared {
             for question in entry.deployment.questions {
                 if case .risk(let risk) = question {
-                    messages[risk.kind, default: SiteMessages(siteCount: targets.count)]
+                    messages[risk.kind, default: SiteMessages(siteCount: prepared.count)]
                         .add(risk.message, of: entry.target.site.name, app: entry.target.site.app)
                 } else if !others.contains(question) {
                     others.append(question)
@@ -88,6 +96,9 @@ public struct SitesDeployment: Sendable {
         }
         guard let names = names.nonEmpty.map({ Set($0).sorted() }) ?? siteFiles.names.nonEmpty else {
             throw ComposeError("this project has no sites. For each one, create a file \(siteFiles.path(of: "NAME"))")
+        }
+        if let name = names.first(where: { !siteFiles.names.contains($0) }) {
+            throw ComposeError("this project has no site \(quoted(name)): \(siteFiles.path(of: name)) does not exist")
         }
         self.client = client
         self.project = project
@@ -182,7 +193,9 @@ public struct SitesDeployment: Sendable {
     }
 
     private mutating func prepareAll(options: DeployOptions, progress: ClusterClient.ProgressHandler) async throws {
-        let outcomes = await targets.mapConcurrently { [client] target in
+        // A stopped site can run no migrations, and would start on a release that it has not tested.
+        let stopped = targets.filter { $0.current?.state == .stopped && !options.startsStopped }.map(\.site)
+        let outcomes = await targets.filter { !stopped.contains($0.site) }.mapConcurrently { [client] target in
             let unplaced = target.project.diagnostics.filter { $0.severity == .warning && $0.path.isEmpty }
             let events = Mutex(unplaced.map { DeployEvent.warning("\($0)") })
             let record: ClusterClient.ProgressHandler = { event in events.withLock { $0.append(event) } }
@@ -197,11 +210,14 @@ public struct SitesDeployment: Sendable {
             return (target: target, result: result, events: events.withLock { $0 })
         }
         try Task.checkCancellation()
-        var notes = SiteMessages(siteCount: targets.count)
+        var notes = SiteMessages(siteCount: outcomes.count)
         var warnings = notes
         var errors: [(site: String, app: String, error: any Error)] = []
         prepared = []
         leftOut.removeAll { $0.outcome == .skipped }
+        leftOut += stopped.map {
+            SiteResult($0, .skipped, reason: "it is stopped. To start it: \(Remedy("start", $0.app))")
+        }
         for (target, result, events) in outcomes {
             let site = target.site
             for case .message(let text) in events { notes.add(text, of: site.name, app: site.app) }
@@ -215,7 +231,7 @@ public struct SitesDeployment: Sendable {
         }
         for line in notes.lines { await progress(.message(line)) }
         for line in warnings.lines { await progress(.warning(line)) }
-        try SiteMessages.check(errors, siteCount: targets.count)
+        try SiteMessages.check(errors, siteCount: outcomes.count)
     }
 
     // MARK: Running
@@ -257,6 +273,14 @@ public struct SitesDeployment: Sendable {
         return finished.max().flatMap { $0 == newest && !replaced.contains($0) ? $0 : nil }
     }
 
+    /// The sites with a node that responds. Gossip alone can take minutes to notice that a metered link is down.
+    private func onlineSites() async throws -> Set<String> {
+        async let silent = client.usage().missingNodes.map(\.name)
+        let (nodes, missing) = try await (client.nodes(), silent)
+        let responding = nodes.filter { $0.isAlive && !missing.contains($0.node.id) }
+        return Set(responding.compactMap { $0.node.labels[Site.nodeLabel] })
+    }
+
     /// The time in UTC, such as `20270105-153012`.
     private static func newID(at time: Date) -> String {
         let digits = time.formatted(.iso8601).filter(\.isNumber)
@@ -265,7 +289,7 @@ public struct SitesDeployment: Sendable {
 
     /// Deploys to one site, then to a quarter of the sites, then to the rest, and stops at the first failure.
     ///
-    /// A site whose last deploy failed goes first, and offline sites go last. Cancelling the task does not cancel the
+    /// A site that is still updating, or whose last deploy failed, goes first, and offline sites go last. Cancelling the task does not cancel the
     /// updates that have begun. To finish an interrupted deploy, repeat it.
     ///
     /// - Returns: The outcome at each site, also if one has failed.
@@ -274,24 +298,26 @@ public struct SitesDeployment: Sendable {
         var uploaded = self
         try await uploaded.upload()
         let (entries, id) = (uploaded.prepared, uploaded.id ?? "")
-        let ranks = entries.map {
-            (!$0.isPart(of: id) ? 2 : $0.target.current?.failure == nil ? 1 : 0, $0.target.site.name)
-        }
-        var waves = SiteWaves(ranks.sorted(by: <).map(\.1))
+        var waves = SiteWaves(entries.map { ($0.rank(in: id), $0.target.site.name) }.sorted(by: <).map(\.1))
         var results: [SiteResult] = []
-        var nodes = targets.flatMap(\.nodes)
+        var online = Set(targets.filter { $0.nodes.contains(where: \.isAlive) }.map(\.site.name))
         while !waves.remaining.isEmpty {
             try Task.checkCancellation()
             // If the connection is lost, the next site reports that.
-            nodes = (try? await client.nodes()) ?? nodes
-            let online = Set(nodes.filter(\.isAlive).compactMap { $0.node.labels[Site.nodeLabel] })
+            online = (try? await onlineSites()) ?? online
             let wave = waves.next(online: online).compactMap { name in entries.first { $0.target.site.name == name } }
             guard !wave.isEmpty else { break }
-            let outcomes = await wave.mapConcurrently(until: { $0.outcome.isFailure }) { entry in
+            let outcomes = await wave.mapConcurrently(until: { $0.outcome.isFailure }) { [online] entry in
                 var deployment = entry.deployment
                 if !entry.hasRelease { deployment.siteDeploy = id }
                 let (site, version) = (entry.target.site, entry.target.current?.version)
-                return await SiteResult(changing: site, from: version, progress: progress, with: deployment.run)
+                return await SiteResult(
+                    changing: site,
+                    from: version,
+                    isOffline: !online.contains(site.name),
+                    progress: progress,
+                    with: deployment.run
+                )
             }
             for (entry, result) in zip(wave, outcomes) {
                 waves.record(entry.verdict(on: id, after: result), of: result.site)
@@ -299,7 +325,7 @@ public struct SitesDeployment: Sendable {
             results += outcomes
         }
         let failed = results.filter(\.outcome.isFailure).map(\.site)
-        let reason = failed.isEmpty ? "the sites before it lost their links during the update" : nil
+        let reason = failed.isEmpty ? "the deploy stopped, because other sites went offline during their updates" : nil
         let skipped = entries.map(\.target.site).filter { waves.remaining.contains($0.name) }
         return SitesResult(
             deploy: id,

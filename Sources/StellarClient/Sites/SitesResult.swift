@@ -63,10 +63,13 @@ public struct SiteResult: ClusterResult {
 
     /// Runs a change of a site's app, and reports it.
     ///
-    /// - Parameter version: The app's version before the change.
+    /// - Parameters:
+    ///   - version: The app's version before the change.
+    ///   - isOffline: Whether a refusal is due to the site's link, as when its writable mounts have changed.
     init(
         changing site: Site,
         from version: Int?,
+        isOffline: Bool = false,
         progress: @escaping ClusterClient.SiteProgress,
         with change: (@escaping ClusterClient.ProgressHandler) async throws -> DeployResult
     ) async {
@@ -78,7 +81,7 @@ public struct SiteResult: ClusterResult {
             let outcome = Outcome(rawValue: error.outcome.rawValue) ?? .failed
             self.init(site, outcome, reason: error.description, result: error.result)
         } catch {
-            self.init(site, .failed, reason: StellarError(describing: error).message)
+            self.init(site, isOffline ? .skipped : .failed, reason: StellarError(describing: error).message)
         }
         await progress(.finished(self))
     }

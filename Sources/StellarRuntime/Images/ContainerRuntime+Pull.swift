@@ -70,7 +70,12 @@ extension ContainerRuntime {
                 return try await info(try await record(name, target: target), platform: platform)
             }
             // A pushed image comes from other nodes, often over a link that fails.
-            let image = try await parsed.isPushed ? withResumableLease(for: name, pull) : withLease(for: name, pull)
+            let isCutOff = { (error: any Error) in
+                isWorthResuming(error) || error as? ImageError == .notOnAnyNode(parsed)
+            }
+            let image =
+                try await parsed.isPushed
+                ? withResumableLease(for: name, after: isCutOff, pull) : withLease(for: name, pull)
             progress(PullProgress(reference: name, digest: digest, kind: .image, state: .done))
             return image
         }

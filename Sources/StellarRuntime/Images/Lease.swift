@@ -39,7 +39,13 @@ extension ContainerRuntime {
 
     /// Runs `body` under a lease that stays until it expires if `body` is interrupted, and that the next call with the same
     /// reference takes over.
-    func withResumableLease<R: Sendable>(for reference: String, _ body: (String) async throws -> R) async throws -> R {
+    ///
+    /// - Parameter resumes: Whether an error counts as an interruption.
+    func withResumableLease<R: Sendable>(
+        for reference: String,
+        after resumes: (any Error) -> Bool = isInterruption,
+        _ body: (String) async throws -> R
+    ) async throws -> R {
         let id = "stellar-push-" + ContentDigest.sha256(Array(reference.utf8)).hexadecimal.prefix(32)
         return try await writing.withLock(id) {
             var request = ContainerdLeasesCreateRequest()
@@ -50,7 +56,7 @@ extension ContainerRuntime {
                 let result = try await body(id)
                 await shielded { await self.deleteLease(id, collecting: false) }
                 return result
-            } catch  where !isWorthResuming(error) {
+            } catch  where !resumes(error) {
                 await shielded { await self.deleteLease(id, collecting: true) }
                 throw error
             }
@@ -118,5 +124,5 @@ func isInterruption(_ error: any Error) -> Bool { Task.isCancelled || (error as?
 
 /// Whether a transfer failed because its source went away, so that the bytes received so far are still good.
 func isWorthResuming(_ error: any Error) -> Bool {
-    isInterruption(error) || [.unavailable, .notFound].contains((error as? ImageError)?.kind)
+    isInterruption(error) || (error as? ImageError)?.kind == .unavailable
 }

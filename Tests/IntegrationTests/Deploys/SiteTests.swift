@@ -128,7 +128,11 @@ struct SiteTests {
             // The rest uses a login that is limited to the project.
             try await lab.hub.logIn(through: lab.hub, apps: "shop-*")
             func asCI(_ script: String) async throws { try await lab.run("unset STELLAR_ADDR\n" + script) }
-            try await asCI("echo bad > version; ends 9 'rolled_back skipped skipped' deploy --sites")
+            // A stopped site cannot test a release, and must not start with a bad one.
+            try await asCI(
+                "sctl stop --site a --yes; echo bad > version; ends 9 'skipped rolled_back skipped' deploy --sites; sctl start --site a"
+            )
+            try await asCI("echo v1 > version; ends 0 'unchanged' deploy --site b")
             try await asCI(
                 #"""
                 sctl exec --site b web touch /data/breaks-v2; echo v2 > version
@@ -166,6 +170,7 @@ struct SiteTests {
                 #"""
                 echo bad > version; ends 9 'rolled_back skipped skipped' deploy --sites
                 echo v2 > version; ends 10 'succeeded succeeded waiting_for_node' deploy --sites
+                ends 10 'succeeded succeeded waiting_for_node' rollback --sites $(jq -r .deploy ~/out) --yes
                 echo v3 > version; ends 10 'waiting_for_node' deploy --site c; id=$(jq -r .deploy ~/out); sleep 1
                 ends 10 'succeeded succeeded waiting_for_node' deploy --sites; test $(sctl ls | grep -c $id) = 3
                 """#

@@ -15,6 +15,8 @@ struct AppInput: ParsableArguments {
     @Option(help: ArgumentHelp("Use compose.NAME.yaml and .env.NAME, for the app PROJECT-NAME.", valueName: "name"))
     var environment: String?
 
+    @OptionGroup private var site: SiteOption
+
     @Option(
         name: [.long, .customShort("p")],
         help: ArgumentHelp("The project's name. (default: the file's 'name', or its directory's)", valueName: "name")

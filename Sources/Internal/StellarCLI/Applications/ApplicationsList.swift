@@ -38,7 +38,8 @@ struct ApplicationsList: AppVerb {
                 "\(app.name) has image updates. To deploy them: \(Remedy("deploy", "--pull", services))".singleLine
             )
         }
-        console.noteVolumeProblems(of: apps.flatMap(\.services))
+        // An offline site is normal, and needs no advice about lost data.
+        console.noteVolumeProblems(of: apps.filter { $0.site == nil || $0.lastSeen == nil }.flatMap(\.services))
         try list.missing.requireNone()
     }
 

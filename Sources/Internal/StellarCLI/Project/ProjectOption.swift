@@ -18,6 +18,8 @@ struct ProjectOption: ParsableArguments {
     @Option(help: ArgumentHelp("Act on this environment's app, such as staging.", valueName: "name"))
     private var environment: String?
 
+    @OptionGroup private var site: SiteOption
+
     /// Finds the project, and says whether `-p` or `--environment` named it. A broken project is an error only if an option selected it.
     static func load(
         named name: String?,
@@ -43,6 +45,7 @@ struct ProjectOption: ParsableArguments {
 /// The options of the commands that cover the project in its directory, and the whole cluster elsewhere.
 struct ProjectScope: ParsableArguments {
     @OptionGroup var project: ProjectOption
+    @OptionGroup private var sites: SitesOption
 
     @Flag(name: [.long, .customShort("A")], help: "Cover the whole cluster, even in a project's directory.")
     var allApps = false

@@ -23,7 +23,6 @@ struct Ps: AppVerb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var scope: ProjectScope
-    @OptionGroup var sites: SitesOption
 
     @Argument(
         help: ArgumentHelp(

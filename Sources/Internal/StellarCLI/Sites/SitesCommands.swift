@@ -68,7 +68,14 @@ extension ApplicationsRollback {
         for line in risks.lines { console.warn(line) }
         guard !dry.dryRun else { return show(plans) }
         if !risks.lines.isEmpty, !yes { try confirmMigratedData() }
-        if !sites.contains(where: { $0.deploy == deploy }) { console.warn("no selected site has the deploy \(deploy)") }
+        if !sites.contains(where: { $0.deploy == deploy }) {
+            let all = try await client.apps().knownItems.compactMap(\.site)
+            if let other = all.first(where: { $0.deploy == deploy && $0.project != project })?.project {
+                let remedy = Remedy(undoing: deploy, of: other, at: names)
+                throw Failure("\(deploy) is a deploy of \(other). To undo it there: \(remedy)", status: .notFound)
+            }
+            console.warn("no selected site has the deploy \(deploy)")
+        }
         let result = try await SitesProgress(globals, isVerbose: false).run {
             try await client.rollBack(
                 deploy: deploy,

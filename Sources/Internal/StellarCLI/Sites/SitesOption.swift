@@ -3,13 +3,16 @@ import StellarClient
 import StellarCompose
 import StellarCore
 
-/// Declares the options that select sites, for the help. ``LeadingOptions`` has their values.
-struct SitesOption: ParsableArguments {
-    @Flag(help: "Cover all of the project's sites, each of which has a file sites/NAME.env.")
-    private var sites = false
-
-    @Option(help: ArgumentHelp("Cover only these sites, separated by commas.", valueName: "names"))
+/// Declares `--site` for the help. ``LeadingOptions`` has its value.
+struct SiteOption: ParsableArguments {
+    @Option(help: ArgumentHelp("Act on this site's app, such as berlin.", valueName: "name"))
     private var site: String?
+}
+
+/// Declares `--sites` for the help, in the same way.
+struct SitesOption: ParsableArguments {
+    @Flag(help: "Cover all of the project's sites. To choose some, use --site NAME,NAME.")
+    private var sites = false
 }
 
 extension ProjectOption {

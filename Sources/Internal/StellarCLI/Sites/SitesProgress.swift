@@ -76,7 +76,8 @@ final class SitesProgress: Sendable {
 extension SiteResult {
     /// The lines after a reason's first are a replica's output, which the progress has shown.
     fileprivate var details: String {
-        reason.map { String($0.prefix { $0 != "\n" }) } ?? urls.first ?? ""
+        guard outcome != .waitingForNode else { return "saved; it continues when the site is reachable" }
+        return reason.map { String($0.prefix { $0 != "\n" }) } ?? urls.first ?? ""
     }
 }
 

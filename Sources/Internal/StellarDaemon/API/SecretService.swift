@@ -25,7 +25,7 @@ struct SecretService: Sendable {
                 .unary(StellarMethods.Secrets.list) { (request: SecretsListRequest, caller) in
                     var response = SecretsListResponse()
                     response.secrets = try list(request.name, for: caller)
-                    response.missing = await apps.context.nodesWithUnseenChanges().map(\.missing)
+                    response.missing = await apps.context.nodesWithUnseenChanges(to: request.name).map(\.missing)
                     return response
                 },
                 .unary(StellarMethods.Secrets.delete, checkedBy: applications.permissions) {

@@ -30,6 +30,9 @@ struct RolloutEvidence {
         }
     }
 
+    /// Whether no service has a replica on a reachable node. Requests would then only count as the app's errors.
+    var isAllAbsent: Bool { absent.count == desired.app.services.count { $0.job == nil } }
+
     /// The changed services that have no replica on a reachable node.
     var untested: Set<String> { changed.intersection(absent) }
 

@@ -235,7 +235,7 @@ struct RolloutMonitor {
         let start = firstURLRequest ?? context.clock.now
         firstURLRequest = start
         // The requests go through this node's proxy.
-        if checksURLs, unconfirmed[context.node.id] == nil {
+        if checksURLs, unconfirmed[context.node.id] == nil, !evidence.isAllAbsent {
             evidence.add(await context.environment.checkURLs(of: desired))
         }
         try Task.checkCancellation()

@@ -4,7 +4,7 @@ package import StellarState
 extension DesiredApp {
     /// Tells the user that a command changes the app's group, if the cluster has several.
     package func groupChanges(since previous: DesiredApp?, among nodes: [NodeView]) -> [String] {
-        guard group != previous?.group else { return [] }
+        guard group != previous?.group, app.site == nil else { return [] }
         let members = nodes.filter { $0.labels.group == group }.map(\.id).sorted()
         let place = "the group \(group) (\(members.joined(separator: ", ")))"
         if let former = previous?.group { return ["\(app.name) leaves the group \(former) for \(place)"] }
