@@ -164,7 +164,8 @@ package final class OrchestratorContext: Sendable {
 
     /// The unreachable nodes whose changes this node's store probably lacks: those that run `app`, or in a minority, all.
     package func nodesWithUnseenChanges(to app: String? = nil) async -> [NodeView] {
-        let members = await members()
+        // A daemon that has shut down makes no changes.
+        let members = await members().filter(\.belongs)
         let running = Set(app.flatMap { cache.current.apps[$0] }?.assignment.entries.map(\.node) ?? [])
         return members.filter { members.isMinority ? !$0.isAlive : !$0.isAvailable && running.contains($0.id) }
     }
