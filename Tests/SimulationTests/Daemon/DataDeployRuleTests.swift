@@ -187,13 +187,21 @@ struct DataDeployRuleTests {
         }
     }
 
-    @Test func aStepWhoseNodeDiesEndsTheDeploy() async throws {
-        try await Self.with(Self.shop(Self.service("app", 1))) { test in
+    /// If the app has no other node, that node may only be cut off, and finishing the deploy by itself.
+    @Test(arguments: [("n1", "the step may still have run"), ("n0", "continues when the node is back")])
+    func aStepWhoseNodeDiesEndsTheCommand(nodeOfHelper: String, refusal: String) async throws {
+        @Sendable func shop(_ app: Service) -> App {
+            var (app, helper) = (app, Self.service("helper", 1))
+            app.node = "n0"
+            helper.node = nodeOfHelper
+            return Self.shop(app, helper)
+        }
+        try await Self.with(shop(Self.service("app", 1))) { test in
             var next = Self.service("app", 2)
             next.preStart = [PreStartStep(command: ["step", "exit", "0", "after", "100"])]
             let start = test.cluster.time
             test.cluster.after(8_000_000_000) { test.cluster.powerOff(0) }
-            test.deploy(Self.shop(next), refusal: "the step may still have run")
+            test.deploy(shop(next), refusal: refusal)
             test.expect(test.cluster.time - start < 70_000_000_000, true)
         }
     }
