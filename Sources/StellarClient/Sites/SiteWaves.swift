@@ -1,6 +1,6 @@
 /// Chooses the sites that get a release next: one, then a quarter, then the rest, and then those that are offline.
 struct SiteWaves {
-    /// What a site has shown about the release.
+    /// The outcome of trying the release at one site.
     enum Verdict {
         case passed, failed
         /// The site was cut off before it had finished.

@@ -57,7 +57,7 @@ public struct SitesDeployment: Sendable {
 
     /// The project's name; see `Site.project`.
     public let project: String
-    /// What the deploy would do at each site. This uses the images that were pushed last.
+    /// The deploy plan for each site, based on the most recently pushed images.
     public var plans: [(site: Site, plan: DeployPlan)] { prepared.map { ($0.target.site, $0.plan) } }
 
     /// The questions of all sites that have no answer. If there are any, the deploy throws ``DeployRefusal``.
@@ -289,8 +289,9 @@ public struct SitesDeployment: Sendable {
 
     /// Deploys to one site, then to a quarter of the sites, then to the rest, and stops at the first failure.
     ///
-    /// A site that is still updating, or whose last deploy failed, goes first, and offline sites go last. Cancelling the task does not cancel the
-    /// updates that have begun. To finish an interrupted deploy, repeat it.
+    /// A site that is still updating, or whose last deploy failed, goes first, and offline sites go last.
+    /// Cancelling the task does not cancel the updates that have begun. To finish an interrupted
+    /// deploy, repeat it.
     ///
     /// - Returns: The outcome at each site, also if one has failed.
     /// - Throws: ``DeployRefusal`` if there are ``questions``, and the errors of ``upload(progress:)``.

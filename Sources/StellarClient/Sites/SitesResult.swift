@@ -11,7 +11,7 @@ public enum SiteEvent: Sendable, Hashable {
     case finished(SiteResult)
 }
 
-/// What a deploy or a rollback did at one site.
+/// The result of a deploy or a rollback at one site.
 public struct SiteResult: ClusterResult {
     /// How a site's turn ended. The cases that ``DeployError/Outcome`` has too mean the same.
     public enum Outcome: String, Sendable, Codable {
@@ -94,7 +94,7 @@ public struct SiteResult: ClusterResult {
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("site", "outcome") }
 }
 
-/// What a deploy or a rollback did at all selected sites.
+/// The result of a deploy or a rollback across the selected sites.
 public struct SitesResult: ClusterResult {
     /// The state of the whole command.
     public enum Outcome: String, Sendable, Codable {

@@ -62,7 +62,7 @@ struct SiteTests {
             return try await hub.inProject(functions + script, sourceLocation: sourceLocation)
         }
 
-        /// What each site serves on its own node.
+        /// Fetches the page from each site's own node.
         func pages(posting order: String? = nil) async throws -> [String] {
             var pages: [String] = []
             for (site, node) in zip(sites, cluster.nodes.dropFirst()) {

@@ -12,7 +12,7 @@ struct RolloutDriver {
         var command: AppCommand
         var progress: ProgressHandler
 
-        /// What becomes of the command after the user has stopped waiting for a node.
+        /// Tells a user who has stopped waiting for a node what will happen next.
         var outlook: String {
             command.isRollback
                 ? "The rollback continues when the node is back. To keep the newer version instead, deploy it again"
