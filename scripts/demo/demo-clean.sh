@@ -106,7 +106,9 @@ delete_network() {
 stop_helpers() {
     local file id start
     for file in "$run"/state/proxy/*.pid "$run"/state/nameserver/pid; do
-        read -r id start 2> /dev/null < "$file" || continue
+        [ -e "$file" ] || continue
+        # These files have no final newline, so `read` fails even if it has read both fields.
+        read -r id start < "$file"
         [ "$(start_time "$id")" != "$start" ] || kill "$id"
     done
 }

@@ -93,4 +93,9 @@ check "cleans up" clean
 check "cleans up twice" clean
 check "says that nothing is left" shows clean 'nothing to remove'
 check "leaves nothing" leaves_nothing
+# Without a daemon, demo-clean must stop the proxy and the nameserver itself.
+check "runs after cleaning up" demo fourth
+kill -KILL "$(daemon)"
+check "cleans up after kill -9 of the daemon" clean
+check "leaves nothing after kill -9 of the daemon" leaves_nothing
 [ $failures = 0 ]
