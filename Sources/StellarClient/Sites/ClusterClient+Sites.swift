@@ -77,12 +77,7 @@ extension ClusterClient {
                 return SiteResult(site, .unchanged, reason: site.deploy.map { "it has the deploy \($0)" })
             }
             return await SiteResult(changing: site, from: nil, progress: progress) {
-                let result = try await rollBack(site.app, allowingMigratedData: allowingMigratedData, progress: $0)
-                // Cancelling a deploy needs no node, but a site that is cut off may have finished it by itself.
-                let replicas = try await status(of: site.app).replicas
-                guard !replicas.isEmpty, replicas.allSatisfy({ $0.state == nil }) else { return result }
-                let cause = StellarError(.unavailable, "\(site.app) is offline, and may still run \(deploy)")
-                throw DeployError(outcome: .waitingForNode, result: result, cause: cause)
+                try await rollBack(site.app, allowingMigratedData: allowingMigratedData, progress: $0)
             }
         }
         try Task.checkCancellation()

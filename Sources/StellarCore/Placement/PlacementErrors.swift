@@ -56,7 +56,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
                 needs.append("has the labels " + preference.labels.list.joined(separator: ", "))
             }
             description =
-                start + "placement_preference needs a node that " + needs.joined(separator: " or ") + "; \(available)"
+                start + "it needs a node that " + needs.joined(separator: " or ") + "; \(available)"
         }
     }
 

@@ -161,7 +161,14 @@ struct SiteTests {
     @Test func anOfflineSiteCatchesUpAndJudgesTheReleaseItself() async throws {
         try await Self.withSites { lab in
             try await lab.cutOffC()
-            try await lab.run("ends 10 'succeeded succeeded waiting_for_node' deploy --sites")
+            try await lab.run(
+                #"""
+                ends 10 'succeeded succeeded waiting_for_node' deploy --sites
+                # The site may have got that deploy just before its link failed.
+                status=0; sctl rm --site c --yes || status=$?; test $status = 10
+                ends 10 'unchanged unchanged waiting_for_node' deploy --sites
+                """#
+            )
             try await lab.reconnectC(until: "running")
             try await lab.run("sctl exec --site c web touch /data/breaks-v3")
 
@@ -171,6 +178,8 @@ struct SiteTests {
                 echo bad > version; ends 9 'rolled_back skipped skipped' deploy --sites
                 echo v2 > version; ends 10 'succeeded succeeded waiting_for_node' deploy --sites
                 ends 10 'succeeded succeeded waiting_for_node' rollback --sites $(jq -r .deploy ~/out) --yes
+                ends 10 'waiting_for_node' deploy --site c
+                status=0; sctl rollback shop-c --yes || status=$?; test $status = 10
                 echo v3 > version; ends 10 'waiting_for_node' deploy --site c; id=$(jq -r .deploy ~/out); sleep 1
                 ends 10 'succeeded succeeded waiting_for_node' deploy --sites; test $(sctl ls | grep -c $id) = 3
                 """#

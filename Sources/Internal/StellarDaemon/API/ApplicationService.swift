@@ -70,7 +70,7 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.stopStream) {
                 (request: ApplicationStopRequest, writer, call) in
-                try await respond(writer, to: call, removes: true) {
+                try await respond(writer, to: call, removing: request.name) {
                     try await apps.commands.run(.stop(request.name), by: $0, $1)
                 }
             },
@@ -82,7 +82,7 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
-                try await respond(writer, to: call, removes: true) {
+                try await respond(writer, to: call, removing: request.name) {
                     try await apps.commands.run(.delete(request.name), by: $0, $1)
                 }
             },
@@ -168,13 +168,13 @@ struct ApplicationService: Sendable {
     ///
     /// - Parameters:
     ///   - app: The app that the command deploys.
-    ///   - removes: Whether the caller relies on the removed replicas being gone.
+    ///   - removed: The app, service or replica that the caller relies on being gone.
     func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
-        removes: Bool = false,
+        removing removed: String? = nil,
         _ command: @escaping @Sendable (Requester, @escaping ProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
@@ -187,7 +187,12 @@ struct ApplicationService: Sendable {
                 if event.finding == nil { try await writer.send(event.message(own: node)) }
                 if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
             }
-            if removes { outcome.requireRemoval() }
+            if removed != nil { outcome.requireRemoval() }
+            if let name = app ?? removed.flatMap({ Selection($0)?.app }),
+                let earlier = before.first(where: { $0.name == name })
+            {
+                outcome.requireContact(withNodesOf: earlier, available: await apps.context.nodes().availableIDs)
+            }
         } catch {
             // A command that was refused has no result.
             guard (error as? AppError)?.outcome != nil || !outcome.result.failures.isEmpty else {

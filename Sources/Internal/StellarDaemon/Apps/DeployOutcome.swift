@@ -74,6 +74,13 @@ struct DeployOutcome {
         fail(error)
     }
 
+    /// Makes the command fail if it has replaced an update that the app's unreachable nodes may have finished by themselves.
+    mutating func requireContact(withNodesOf earlier: DesiredApp, available: Set<String>) {
+        guard error == nil, earlier.isWaitingForAllNodes(available: available) else { return }
+        let problem = "no node of \(earlier.name) is reachable, so the update that was waiting may be running there"
+        fail(AppError(outcome: .waitingForNode, "\(problem). This change is saved, and applies when a node is back"))
+    }
+
     /// Makes the command fail.
     mutating func fail(_ error: any Error) {
         self.error = error
