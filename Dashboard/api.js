@@ -127,14 +127,15 @@ let changes = 0;
 
 /**
  * Returns `{value, error}` for a URL from the cache, and loads it again if it is older than `seconds`.
- * With `live`, it is also loaded again when an app has changed.
+ * With `live`, it is also loaded again when any app has changed, and with `key`, when that value has.
  */
-export function load(url, { seconds, live = false, read = () => request('GET', url) }) {
+export function load(url, { seconds, live = false, key, read = () => request('GET', url) }) {
   if (!cache.has(url)) cache.set(url, { time: 0 });
   const entry = cache.get(url);
   const age = (Date.now() - entry.time) / 1000;
-  if (!entry.isLoading && (age > seconds || (age > 1 && (entry.error || (live && entry.changes !== changes))))) {
-    Object.assign(entry, { isLoading: true, changes });
+  const isOutdated = live ? entry.changes !== changes : entry.key !== key;
+  if (!entry.isLoading && (age > seconds || (age > 1 && (entry.error || isOutdated)))) {
+    Object.assign(entry, { isLoading: true, changes, key });
     read()
       .then(value => ({ value, error: null }), error => ({ error: error.message }))
       .then(result => {

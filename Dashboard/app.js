@@ -5,7 +5,7 @@ import { chart } from './chart.js';
 import { h } from './dom.js';
 import {
   action, ago, alertRow, appStatus, bytes, capitalize, card, count, duration, empty, lastBackup, logsLink, number, pageHeader,
-  replicaStatus, replicasOf, secondsSince, serviceOf, squares, status, table, updateLabel, urls,
+  replicaStatus, replicasOf, rollBack, secondsSince, serviceOf, squares, status, table, updateLabel, urls,
 } from './ui.js';
 
 const CHARTS = [
@@ -182,14 +182,7 @@ function history(app, versions) {
       version.image_missing && h('span.tag', 'image missing'),
       version.lost && h('span.tag', 'lost'),
       h('span.grow.muted', `${version.command} · `, ago(version.created_at)),
-      version.id !== current?.id && !version.failure && !version.image_missing && canChange(app) && action({
-        label: 'Roll back',
-        title: `Roll back ${app} to v${version.version}`,
-        text: 'This deploys the settings and images of that version. Data in volumes does not change.',
-        url: path`/v1/apps/${app}/rollback`,
-        body: { version: version.id },
-        done: `Rolled back ${app} to v${version.version}.`,
-      })),
+      version.id !== current?.id && !version.failure && !version.image_missing && rollBack(app, version)),
     version.subject && h('div.note', version.author ? `${version.subject} (${version.author})` : version.subject),
     version.failure && h('div.note', version.failure),
     version.changes.map(change => h('div.note', change)),
@@ -204,15 +197,17 @@ const isShort = changes => changes.length <= SHORT_DIFF && !changes.some(change 
 
 const diff = changes => h('div.diff', changes.map(change => {
   const field = [...change.name.split('.').slice(1), change.field].join('.');
+  const shown = value => (/^resources\.\w*memory\w*$/.test(change.field) && /^\d+$/.test(value) ? bytes(value) : value);
   return [
-    change.old_value && h('del', `− ${field}: ${change.old_value}`),
-    change.new_value && h('ins', `+ ${field}: ${change.new_value}`),
+    change.old_value && h('del', `− ${field}: ${shown(change.old_value)}`),
+    change.new_value && h('ins', `+ ${field}: ${shown(change.new_value)}`),
   ];
 }));
 
+/** The output of `sctl why --verbose`. It is long, so it starts closed. */
 function explanation(name) {
   const { value, error } = load(path`/v1/apps/${name}/why`, { seconds: 10, live: true });
   const lines = (value?.lines ?? [error ?? '']).map(line =>
     h(line.startsWith(' ') ? 'pre' : 'p', line.replace(/(sha256:\w{12})\w+/g, '$1')));
-  return card('Explanation', h('code', `sctl why ${name} --verbose`), h('div.why', lines));
+  return h('details.card.why', h('summary', 'Why is it in this state?'), lines);
 }

@@ -1,11 +1,14 @@
 // The overview: whether everything is fine, and if not, what needs attention.
 
-import { isStale, load, path, readEvents, state } from './api.js';
+import { can, isStale, load, path, readEvents, state } from './api.js';
 import { h } from './dom.js';
 import {
-  ago, alertRow, appLink, appStatus, card, count, empty, healthOf, meter, nodeStatus, replicasOf, sortedNodes,
-  squares, status, table, urls,
+  ago, alertRow, appLink, appStatus, card, count, empty, healthOf, meter, nodeStatus, number, replicasOf, rollBack,
+  sortedNodes, squares, status, table, urls,
 } from './ui.js';
+
+/** Every node answers each request for metrics, so only this many apps show their traffic here. */
+const MAXIMUM_WATCHED = 10;
 
 /** The cluster's alerts, and what the nodes report about themselves. */
 export function problems() {
@@ -43,12 +46,46 @@ function summary() {
 
 function apps() {
   const updates = app => app.image_updates?.length ? h('div.note', `Update available: ${app.image_updates.join(', ')}`) : null;
-  const rows = state.apps.filter(app => !app.site).map(app =>
-    [h('b', appLink(app.name)), h('div', status(appStatus(app)), updates(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
+  const all = state.apps.filter(app => !app.site);
+  const watched = all.filter(app => urls(app).length && can('view', app.name)).slice(0, MAXIMUM_WATCHED);
+  const rows = all.map(app => [
+    [h('b', appLink(app.name)), h('div.note.urls', urls(app))],
+    h('div', status(appStatus(app)), watched.includes(app) && traffic(app), updates(app)),
+    squares(replicasOf(app)),
+    ...lastChange(app),
+  ]);
   if (!rows.length && state.apps.length) return null;
   return card('Apps', null, rows.length
-    ? table(['Name', 'Status', 'Replicas', '~URL'], rows)
+    ? table(['Name', 'Status', '~Replicas', 'Last change', ''], rows)
     : empty('No apps yet. Run ', h('code', 'sctl deploy'), ' in a directory with a compose file.'));
+}
+
+/** What visitors have experienced in the last minute, according to the proxies. */
+function traffic(app) {
+  const { value } = load(path`/v1/apps/${app.name}/metrics?range=hour`, { seconds: 15 });
+  if (!value) return null;
+  const points = value.points.filter(point => Date.parse(point.time) > Date.now() - 60_000);
+  const [requests, errors] = ['requests', 'errors'].map(key => points.reduce((sum, point) => sum + (point[key] ?? 0), 0));
+  if (!requests) return h('div.note', 'No recent requests');
+  return h('div.note', `${number(requests / points.length)} requests/s, ${errors ? `${number((100 * errors) / requests)}% errors` : 'no errors'}`);
+}
+
+/** An app's latest version, and a button that undoes it if it is a deploy that worked. */
+function lastChange(app) {
+  if (!can('view', app.name)) return [];
+  const { value } = load(path`/v1/apps/${app.name}/history`, { seconds: 60, key: `${app.version} ${app.state}` });
+  const [latest, ...earlier] = value?.items ?? [];
+  if (!latest) return [];
+  const previous = earlier.find(version => !version.failure && !version.lost && version.id !== latest.id);
+  const isDeploy = latest.command.startsWith('deploy');
+  const canUndo = isDeploy && latest.current && !latest.failure && previous && !previous.image_missing;
+  return [
+    [
+      h('div', h('b', `v${latest.version}`), latest.failure && [' ', h('span.tag', 'failed')], ` ${(isDeploy && latest.subject) || latest.command}`),
+      h('div.note', ago(latest.created_at), isDeploy && latest.author && ` · ${latest.author}`),
+    ],
+    canUndo && rollBack(app.name, previous, `Roll back to v${previous.version}`),
+  ];
 }
 
 /** One card for each project that runs at sites. */

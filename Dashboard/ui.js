@@ -1,6 +1,6 @@
 // Formatting, and the parts that several pages use.
 
-import { path, request, state } from './api.js';
+import { can, path, request, state } from './api.js';
 import { h, patch } from './dom.js';
 
 export const count = (number, noun) => `${number} ${noun}${number === 1 ? '' : 's'}`;
@@ -175,6 +175,16 @@ export function action({ label, title, text, url, body = {}, input, done }) {
   }
   return h('button', { onclick: open, 'aria-label': title }, label);
 }
+
+/** A button that returns an app to one of the versions in its history. */
+export const rollBack = (app, version, label = 'Roll back') => can('deploy', app) && action({
+  label,
+  title: `Roll back ${app} to v${version.version}`,
+  text: 'This deploys the settings and images of that version. Data in volumes does not change.',
+  url: path`/v1/apps/${app}/rollback`,
+  body: { version: version.id },
+  done: `Rolled back ${app} to v${version.version}.`,
+});
 
 /** Shows a message, and returns a function that removes it. */
 function showToast(tone, text) {

@@ -65,6 +65,7 @@ struct DashboardTests {
                 try await readMarkup(browser)
                 try await findTheLogOfAFailedDeploy(browser, on: nodes[0])
                 try await checkPages(browser)
+                try await showSites(browser, on: nodes[2])
                 try await watchBackup(browser, on: nodes[0])
                 try await tryOtherOrigins(browser, dashboard: String(link.prefix { $0 != "#" }), from: laptop)
                 try await useViewLogin(browser, grantedBy: nodes[1])
@@ -145,11 +146,18 @@ struct DashboardTests {
         try await eventually("the button is on the first screen", every: .milliseconds(300)) {
             try await browser.run("return \(button).getBoundingClientRect().bottom + scrollY < 800") == "true"
         }
+        // The overview has the same button, beside the last change.
+        try await browser.run("location.hash = '#/'")
+        try await browser.waitFor("Last change", "v2 deploy", "Roll back to v1")
         try await browser.press("\n", in: "[aria-label='Roll back shop to v1']")
         try await browser.checkAccessibility()
         try await browser.press("\n", in: "dialog .primary")
         try await browser.waitFor("Rolled back shop to v1.")
         try await expectEqual(node.sctl("exec", "shop.web", "--", "sh", "-c", "echo $PASSWORD"), "hunter1\n")
+        try await browser.waitFor("v3 rollback to 1")
+        try await expectValue(browser.text()) { !$0.contains("Roll back to") }
+        try await browser.run("location.hash = '#/apps/shop'")
+        try await browser.waitFor("v3 current")
 
         try await browser.press("\n", in: "[aria-label='Scale shop.web']")
         // The up arrow key, from 2 to 3.
@@ -184,7 +192,7 @@ struct DashboardTests {
         let broken = Self.app(version: 3, isReady: true).replacing("echo hello >", with: "echo bad config; exit 2; >")
         try await expectStatus(node.run("deploy", "-f", node.file("shop.yaml", broken)), 9)
         try await browser.run("location.hash = '#/'")
-        try await browser.waitFor("The last deploy of shop failed and was rolled back.")
+        try await browser.waitFor("The last deploy of shop failed and was rolled back.", "v4 failed deploy")
         try await browser.press("\n", in: ".alert [aria-label^='Logs of shop.web']")
         try await browser.waitFor("bad config")
         try await expectValue(browser.text()) { !$0.contains("lost the connection") }
@@ -202,6 +210,23 @@ struct DashboardTests {
                 try await browser.checkAccessibility()
             }
         }
+    }
+
+    private func showSites(_ browser: Browser, on node: Node) async throws {
+        try await node.sctl("node", "label", node.name, "site=berlin")
+        try await node.inProject(
+            """
+            mkdir sites; touch sites/berlin.env
+            echo '{name: till, services: {web: {image: busybox, command: httpd -f, stop_signal: KILL}}}' > compose.yaml
+            sctl deploy --sites
+            """
+        )
+        try await browser.run("location.hash = '#/'")
+        try await browser.waitFor("Sites of till", "berlin Running")
+        try await browser.checkAccessibility()
+        try await node.sctl("rm", "till-berlin", "--yes")
+        try await node.sctl("node", "label", node.name, "site-")
+        try await browser.run("location.hash = '#/risks'")
     }
 
     private func watchBackup(_ browser: Browser, on node: Node) async throws {
