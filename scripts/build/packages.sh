@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, servers, test, full, vm,
-# recording, bench).
+# pictures, bench).
 #
 # Does not run apt if everything is already installed. The packages' services (such as Redis, the registry and Serf) are not
 # started or enabled, because the demo and the tests start their own instances.
@@ -45,9 +45,9 @@ for set in "$@"; do
         package) wanted+=" $package" ;;
         servers) wanted+=" $servers" ;;
         vm) wanted+=" $vm" ;;
-        recording) wanted+=" termtosvg" ;;
+        pictures) wanted+=" chromium chromium-driver fonts-inter termtosvg" ;;
         bench) wanted+=" $bench" ;;
-        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, servers, test, full, vm, recording and bench" ;;
+        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, servers, test, full, vm, pictures and bench" ;;
     esac
 done
 
