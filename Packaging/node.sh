@@ -346,7 +346,7 @@ retire_identity() {
 retire_store() {
     data=$(setting DataDir /var/lib/stellar)
     [ -e "$data/last-write" ] && [ "$(systemctl show -p ExecMainStatus --value stellar)" = 65 ] || return 0
-    problem=$(stellar check-backup --config $config 2>&1) || fail "cannot read the backup, so nothing was changed" "$problem"
+    problem=$(stellar check-backup --config $config 2>&1) || fail "cannot use the backup, so nothing was changed" "$problem"
     kept=$data/damaged-$(date -u +%Y%m%dT%H%M%S)
     mkdir -m 700 "$kept"
     find "$data" -maxdepth 1 \( -name 'stellar.db*' -o -name last-write \) -exec mv -t "$kept" {} +

@@ -27,6 +27,11 @@ struct CopiedDiskTests {
             try await expectValue(real.sctl("backups", "list")) { !$0.contains("other machine") }
             try await real.isInDoubt(false)
 
+            try await spare.start()
+            // The installer must not move a damaged store away for a restore that the daemon would refuse.
+            let check = try await spare.checkBackup(at: location, password: ClusterRestoreTests.password)
+            #expect(check.status == 1 && check.output.contains("of another cluster"), "\(check)")
+
             clone.flags = ["--node-name", real.name]
             try await clone.start()
             try await eventually("the clone serves") { try await clone.read() == "old" }
@@ -41,7 +46,6 @@ struct CopiedDiskTests {
             try await real.sctl("backups", "run")
             try await real.isInDoubt(true)
             try await expectEqual(real.sctl("backups", "list").matches(of: /other machine/).count, 1)
-            try await spare.start()
             try await expectValue(ClusterRestoreTests().restore(location, on: spare, rehearsal: true)) {
                 $0.contains("two machines") && $0.contains(clone.address)
             }

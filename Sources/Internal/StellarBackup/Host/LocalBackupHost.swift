@@ -37,11 +37,24 @@ package struct LocalBackupHost: BackupHost {
     }
 
     /// Reads the manifest of the backup that a `RestoreCluster` request, given in JSON, selects.
-    package static func checkBackup(request json: String, node: String, dataDirectory: String) async throws {
+    ///
+    /// - Parameter cluster: The id that the backup's cluster must have; nil if the node has no identity.
+    package static func checkBackup(
+        request json: String,
+        node: String,
+        cluster: String?,
+        dataDirectory: String
+    ) async throws {
         let request = try BackupRestoreClusterRequest(jsonString: json)
         let location = BackupLocation(request.storage)
         let repository = try ResticRepository(location, node: node, directory: "\(dataDirectory)/backups")
-        _ = try await repository.manifest(of: repository.catalog().backup(at: request.at))
+        let manifest = try await repository.manifest(of: repository.catalog().backup(at: request.at))
+        guard cluster == nil || manifest.state.cluster == cluster else {
+            throw StellarError(
+                .failedPrecondition,
+                "the backup is of another cluster; use this cluster's backup location, or restore on a new server"
+            )
+        }
     }
 
     package func checkDirectory(_ path: String, savedTo location: BackupLocation) async throws {

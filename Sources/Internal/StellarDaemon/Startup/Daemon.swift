@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 package import Logging
 import ServiceLifecycle
+import StellarAPI
 import StellarAgent
 import StellarBackup
 import StellarCore
@@ -38,13 +39,15 @@ package struct Daemon: Sendable {
         try await AppArmorProfile.load()
     }
 
-    /// Throws if this host cannot read the backup that a `RestoreCluster` request selects. It needs no store.
+    /// Throws if this host cannot read the backup that a `RestoreCluster` request selects, or if it is another
+    /// cluster's. It needs no store.
     ///
     /// - Parameter request: in JSON.
     package static func checkBackup(request: String, for configuration: DaemonConfiguration) async throws {
         try await LocalBackupHost.checkBackup(
             request: request,
             node: configuration.nodeID,
+            cluster: NodeIdentity(in: configuration.identityPath)?.own.cluster,
             dataDirectory: configuration.dataDirectory
         )
     }
