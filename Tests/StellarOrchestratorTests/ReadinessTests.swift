@@ -190,6 +190,9 @@ struct ReadinessTests {
         #expect(report.failure?.contains("sctl logs shop.web") == true)
         let advice = ["resolves to 203.0.113.7", "sctl proxy list --certs"]
         #expect(report.warnings.elementsEqual(advice) { $0.contains($1) }, "\(report.warnings)")
+        // A resolver that stalls gives the same result as a missing record.
+        report.dnsProblem = .unresolved
+        #expect(report.warnings.first?.hasPrefix("cannot resolve shop.org. If it has no DNS A record") == true)
     }
 
     @Test func aLogOutlivesItsContainer() async throws {

@@ -12,6 +12,7 @@ package struct URLReport: Sendable, Hashable {
     }
 
     package enum DNSProblem: Sendable, Hashable {
+        /// The name has no record, or the node's resolver did not answer in time.
         case unresolved
         /// The name resolves only to these addresses, and none of them belongs to a node.
         case elsewhere([String])
@@ -68,7 +69,8 @@ package struct URLReport: Sendable, Hashable {
     private var dnsWarning: String? {
         switch dnsProblem {
         case nil: nil
-        case .unresolved: "\(host) does not resolve yet. Add a DNS A record with the public address of a node."
+        case .unresolved:
+            "cannot resolve \(host). If it has no DNS A record yet, add one with the public address of a node."
         case .elsewhere(let addresses):
             "\(host) resolves to \(addresses.joined(separator: ", ")), which is not an address of a node. Unless a NAT "
                 + "or load balancer forwards it to this cluster, change the DNS record to the public address of a node."
