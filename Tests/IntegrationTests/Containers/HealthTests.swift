@@ -102,7 +102,7 @@ struct HealthTests {
             }
             try await expectStatus(node.run("apps", "create", "-f", file(#""labels": []"#)), 9)
             try await eventually("the image's check runs") {
-                try await health(node).first?.contains("(/bin/sh exited with status 1: it is missing") == true
+                try await health(node).first?.contains("(the command exited with status 1: it is missing") == true
             }
             try await set(node, "shop.web.0", "touch")
             try await eventually("it is healthy") { try await health(node).first == "healthy" }

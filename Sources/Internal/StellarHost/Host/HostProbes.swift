@@ -97,12 +97,14 @@ package struct HostProbes: ProbeBackend {
             return .unknown
         }
         let output = result.output.isEmpty ? "" : ": \(result.output)"
+        // The shell is not at fault, and its script may contain a password.
+        let name = command.starts(with: ["/bin/sh", "-c"]) ? "the command" : command[0]
         switch result.status {
         case 0: return .healthy
-        case nil: return .unhealthy("\(command[0]) timed out after \(GoDuration.format(timeout))\(output)")
+        case nil: return .unhealthy("\(name) timed out after \(GoDuration.format(timeout))\(output)")
         case let status? where Self.lacksProgram(status: status, output: result.output):
-            return .missingProgram(result.output.isEmpty ? "\(command[0]) exited with status \(status)" : result.output)
-        case let status?: return .unhealthy("\(command[0]) exited with status \(status)\(output)")
+            return .missingProgram(result.output.isEmpty ? "\(name) exited with status \(status)" : result.output)
+        case let status?: return .unhealthy("\(name) exited with status \(status)\(output)")
         }
     }
 
