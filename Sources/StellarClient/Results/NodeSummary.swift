@@ -4,6 +4,8 @@ public import StellarCore
 /// A node and its status, as in `sctl node list`.
 public struct NodeSummary: ClusterResult {
     /// The node's name, API address, labels and capacity, for use with `Placement`.
+    ///
+    /// `Placement` treats every node as available, so first leave out nodes by ``status`` and ``isCordoned``.
     public var node: Node {
         Node(
             id: entry["name"].text,
