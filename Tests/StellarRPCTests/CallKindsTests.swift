@@ -70,8 +70,6 @@ import Testing
     @Test func bidirectionalWithMetadata() async throws {
         try await withLoopback(echoMethods) { client, _ in
             try await client.withCall(method("Each"), options: .init(metadata: ["ask": "this"])) { call in
-                // Headers come before any message.
-                try await expectEqual(call.initialMetadata()["seen"], "this")
                 var responses = call.responses.makeAsyncIterator()
                 for number in 0..<20 {
                     try await call.send(ByteBuffer(string: "\(number)"))
@@ -80,6 +78,7 @@ import Testing
                 }
                 call.finishSending()
                 try await expectNil(responses.next())
+                await expectEqual(call.trailingMetadata()["seen"], "this")
                 await expectEqual(call.trailingMetadata().binaries("sum-bin"), [[0, 255, 1]])
             }
         }

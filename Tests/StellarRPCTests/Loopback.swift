@@ -64,11 +64,10 @@ let echoMethods: [RPCMethodHandler] = [
         try await call.send(ByteBuffer(string: try await call.requests.collect().joined(separator: " ")))
     },
     .streaming(bytes: "Each") { call in
-        call.sendInitialMetadata(["seen": call.metadata["ask"] ?? "nothing"])
         for try await message in call.requests {
             try await call.send(ByteBuffer(string: "<\(String(buffer: message))>"))
         }
-        var trailers = RPCMetadata()
+        var trailers: RPCMetadata = ["seen": call.metadata["ask"] ?? "nothing"]
         trailers.add("sum-bin", binary: [0, 255, 1])
         call.setTrailingMetadata(trailers)
     },
@@ -80,4 +79,13 @@ let echoMethods: [RPCMethodHandler] = [
 
 struct OddError: Error, CustomStringConvertible {
     var description: String { "odd" }
+}
+
+extension RPCMetadata {
+    /// Returns all text values for a key.
+    func strings(_ key: String) -> [String] {
+        entries.compactMap { entry in
+            if entry.key == key, case .string(let text) = entry.value { text } else { nil }
+        }
+    }
 }

@@ -22,17 +22,6 @@ extension RPCMethodHandler {
         }
     }
 
-    /// Creates a client-streaming handler, which reads a stream of requests and returns one response.
-    public static func clientStreaming<Request: Message, Response: Message>(
-        _ name: String,
-        _ body: @escaping @Sendable (RPCRequests<Request>, RPCServerCall) async throws -> Response
-    ) -> RPCMethodHandler {
-        .streaming(bytes: name) { call in
-            let response = try await body(RPCRequests(messages: call.requests, code: .invalidArgument), call)
-            try await call.send(response.encoded())
-        }
-    }
-
     /// Creates a bidirectional streaming handler, which reads requests and sends responses in any order.
     public static func bidirectional<Request: Message, Response: Message>(
         _ name: String,

@@ -106,15 +106,12 @@ import Testing
                 try await call.send(ByteBuffer(string: "m"))
                 call.finishSending()
                 for try await _ in call.responses {}
-                let initial = try await call.initialMetadata()
                 let trailing = await call.trailingMetadata()
-                #expect(initial.strings("x-text") == ["plain text, with = and ,"])
-                #expect(initial.strings("x-twice") == ["one", "two"])
-                #expect(initial.binaries("x-raw-bin") == [Array(0...255)])
-                #expect(initial.binaries("x-more-bin") == [Array("a,b".utf8), [0xff, 0xfe]])
-                #expect(initial["x-long"]?.count == 4000)
-                #expect(trailing.binaries("tx-raw-bin") == [Array(0...255)])
+                #expect(trailing.strings("tx-text") == ["plain text, with = and ,"])
                 #expect(trailing.strings("tx-twice") == ["one", "two"])
+                #expect(trailing.binaries("tx-raw-bin") == [Array(0...255)])
+                #expect(trailing.binaries("tx-more-bin") == [Array("a,b".utf8), [0xff, 0xfe]])
+                #expect(trailing["tx-long"]?.count == 4000)
             }
         }
     }

@@ -80,19 +80,15 @@ struct InteropService {
     }
 
     private static func echoMetadata(_ call: RPCServerCall) {
-        var initial = RPCMetadata()
         var trailing = RPCMetadata()
         for entry in call.metadata.entries where entry.key.hasPrefix("x-") {
             switch entry.value {
             case .string(let text):
-                initial.add(entry.key, text)
                 trailing.add("t\(entry.key)", text)
             case .binary(let bytes):
-                initial.add(entry.key, binary: bytes)
                 trailing.add("t\(entry.key)", binary: bytes)
             }
         }
-        call.sendInitialMetadata(initial)
         call.setTrailingMetadata(trailing)
     }
 }

@@ -131,9 +131,7 @@ def metadata(channel):
         ("x-long", "v" * 4000),
     ]
     answer, call = channel.unary_unary(SERVICE + "Unary").with_call(b"m", metadata=sent)
-    initial = [(key, value) for key, value in call.initial_metadata() if key.startswith("x-")]
     trailing = [(key, value) for key, value in call.trailing_metadata() if key.startswith("tx-")]
-    check(sorted(initial, key=str) == sorted(sent, key=str), initial)
     check(sorted(trailing, key=str) == sorted([("t" + key, value) for key, value in sent], key=str), trailing)
 
 

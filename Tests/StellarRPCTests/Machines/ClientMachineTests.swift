@@ -53,7 +53,7 @@ import Testing
         machine.receive(.closed(1, .noError), from: 1, now: Self.start)
         #expect(
             machine.effects() == [
-                .initialMetadata(1, [:]), .creditConnection(1, 6),
+                .creditConnection(1, 6),
                 .deliver(1, [ByteBuffer(bytes: [7])], 1, 1, credit: 6), .end(1, nil, trailers: [:]),
             ]
         )
@@ -161,7 +161,6 @@ import Testing
         machine.receive(.headers(stream: 1, fields: Self.ok, endStream: false), from: 1, now: Self.start)
         machine.receive(.goAway(lastStream: 0, .enhanceYourCalm, debug: "x"), from: 1, now: Self.start)
         let effects = machine.effects()
-        #expect(effects.first == .initialMetadata(1, [:]))
         let error = RPCError(.unavailable, "the server is going away: ENHANCE_YOUR_CALM, x")
         #expect(effects.contains(.end(1, error, trailers: [:])))
         #expect(!effects.contains { if case .rewind = $0 { true } else { false } })

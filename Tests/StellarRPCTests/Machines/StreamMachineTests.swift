@@ -92,7 +92,7 @@ import Testing
         #expect(machine.receive(headers: [HTTP2Header(":status", "100")], endStream: false) == [])
         #expect(
             machine.receive(headers: Self.response + [HTTP2Header("k", "v")], endStream: false) == [
-                .initialMetadata(["k": "v"])
+                .responseBegan
             ]
         )
         #expect(machine.receive(data: Self.framed([9])) == [.message(ByteBuffer(bytes: [9]))])
@@ -184,8 +184,7 @@ import Testing
                 case 0: server.receive(headers: fields, endStream: ends)
                 case 1, 2: server.receive(data: bytes)
                 case 3: server.receiveEnd()
-                case 4: server.sendHeaders([:])
-                case 5: server.send(bytes)
+                case 4, 5: server.send(bytes)
                 case 6: server.finish(ends ? error : nil, trailers: [:])
                 default: Bool.random(using: &random) ? server.receive(end: error) : server.fail(error)
                 }

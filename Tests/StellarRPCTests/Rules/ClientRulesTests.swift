@@ -66,7 +66,7 @@ import Testing
         Response("END_STREAM without trailers", [.headers(ok, end: false), .end], .internalError),
         Response(
             "metadata that is not base64",
-            [.headers(ok + [HTTP2Header("x-bin", "!")], end: false)],
+            [.headers(ok, end: false), .headers(status("0") + [HTTP2Header("x-bin", "!")], end: true)],
             .internalError
         ),
     ]

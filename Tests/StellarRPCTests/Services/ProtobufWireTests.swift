@@ -78,12 +78,10 @@ import Testing
         writer.write("", field: 3)
         writer.write("", field: 4, always: true)
         writer.write(String(repeating: "ü", count: 100), field: 16)
-        writer.write([1, -1, 300], field: 17)
         let read = try fields(Array(writer.message.readableBytesView))
-        #expect(read.map(\.number) == [1, 4, 16, 17])
+        #expect(read.map(\.number) == [1, 4, 16])
         try expectEqual(read[0].int32(), -1)
         try expectEqual(read[1].string(), "")
         try expectEqual(read[2].string(), String(repeating: "ü", count: 100))
-        try expectEqual(read[3].bytes(), ByteBuffer(bytes: [1] + Array(repeating: 0xff, count: 9) + [1, 0xac, 2]))
     }
 }

@@ -5,7 +5,7 @@ import SwiftProtobuf
 import Testing
 
 @Suite struct ReflectionTests {
-    /// base.proto: message Base with an extension range; main.proto imports it and declares one of everything.
+    /// base.proto: message Base; main.proto imports it and declares one of everything.
     private static func descriptors() throws -> [ByteBuffer] {
         let base = Google_Protobuf_FileDescriptorProto.with {
             $0.name = "base.proto"
@@ -42,20 +42,13 @@ import Testing
                     $0.name = "Service"; $0.method = [.with { $0.name = "Call" }]
                 }
             ]
-            $0.extension = [
-                .with {
-                    $0.name = "more"
-                    $0.extendee = ".Base"
-                    $0.number = 100
-                }
-            ]
         }
         return try [base, main].map { ByteBuffer(bytes: try $0.serializedBytes() as [UInt8]) }
     }
 
     @Test(arguments: [
         "a.b.Outer", "a.b.Outer.field", "a.b.Outer.choice", "a.b.Outer.Inner", "a.b.Outer.Inner.Deep",
-        "a.b.Outer.Inner.ONE", "a.b.Color", "a.b.RED", "a.b.Service", "a.b.Service.Call", "a.b.more",
+        "a.b.Outer.Inner.ONE", "a.b.Color", "a.b.RED", "a.b.Service", "a.b.Service.Call",
     ])
     func findsSymbols(symbol: String) throws {
         let index = try ReflectionIndex(Self.descriptors())
@@ -68,11 +61,6 @@ import Testing
             #expect(index.file(declaring: symbol) == nil, "\(symbol)")
         }
         #expect(index.file(declaring: "Base")?.name == "base.proto")
-        #expect(index.file(extending: "Base", with: 100)?.name == "dir/main.proto")
-        #expect(index.file(extending: "Base", with: 101) == nil)
-        #expect(index.extensionNumbers(of: "Base") == [100])
-        #expect(index.extensionNumbers(of: "a.b.Outer") == [])
-        #expect(index.extensionNumbers(of: "nothing") == nil)
     }
 
     @Test func refusesInvalidFiles() {
@@ -134,7 +122,7 @@ import Testing
 
         let numbers = try Response(session.respond(to: request(6, "Base")))
         #expect(numbers.kind == 5)
-        try expectEqual(numbers.inner.last?.bytes(), ByteBuffer(bytes: [100]))
+        try expectEqual(numbers.inner.map { try $0.string() }, ["Base"])
 
         for (field, text) in [(3, "none.proto"), (4, "none"), (6, "none")] {
             let missing = try Response(session.respond(to: request(field, text)))
@@ -147,7 +135,7 @@ import Testing
         byExtension.write(Int32(100), field: 2)
         var asked = ProtobufWriter()
         asked.write(byExtension.message, field: 5)
-        try expectEqual(Response(session.respond(to: asked.message)).kind, 4)
+        try expectEqual(Response(session.respond(to: asked.message)).kind, 7)
 
         try expectEqual(Response(session.respond(to: ByteBuffer())).inner.first?.int32(), 3, "INVALID_ARGUMENT")
         #expect(throws: RPCError.self) { try session.respond(to: ByteBuffer(bytes: [0xff])) }

@@ -176,3 +176,7 @@ import Testing
         try await expectEqual(error(services.map { $0.authorized(by: Self.refusing) })?.code, .permissionDenied)
     }
 }
+
+extension Caller {
+    fileprivate var usesTLS: Bool { if case .tls = self { true } else { false } }
+}

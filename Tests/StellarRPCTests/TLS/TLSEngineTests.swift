@@ -105,15 +105,6 @@ import Testing
         }
     }
 
-    @Test func trustsADirectory() async throws {
-        try await TLSFixture.with { fixture in
-            let configuration = RPCTLSConfiguration.Client(trustRoots: .directory(fixture.directory))
-            var pair = try TLSPair(configuration, fixture.serverConfiguration)
-            pair.exchange()
-            #expect(pair.atClient.established != nil, "\(pair.atClient.error as Any)")
-        }
-    }
-
     @Test func refusesAnExpiredCertificate() async throws {
         try await TLSFixture.with { fixture in
             let old = try await fixture.authority.issue("old", names: ["DNS:localhost"], for: .server, expired: true)

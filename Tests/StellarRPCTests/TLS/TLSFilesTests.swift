@@ -72,10 +72,6 @@ import Testing
             #expect(
                 message(roots(.file(key))) == "CA certificate \(key) is not PEM: it has no matching BEGIN line"
             )
-            #expect(
-                message(roots(.directory("\(directory)/none")))
-                    == "CA directory \(directory)/none cannot be read: No such file or directory"
-            )
             #expect(message(roots(.system)) == "no error")
         }
     }

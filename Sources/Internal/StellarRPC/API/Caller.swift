@@ -57,10 +57,6 @@ public enum Caller: Sendable, Hashable {
         if case .unix(_, let user) = self { user } else { nil }
     }
 
-    public var usesTLS: Bool {
-        if case .tls = self { true } else { false }
-    }
-
     /// The client's verified certificate, or nil if it sent none.
     public var certificate: RPCPeerCertificate? {
         if case .tls(_, let certificate) = self { certificate } else { nil }

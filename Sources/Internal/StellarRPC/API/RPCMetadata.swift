@@ -22,8 +22,6 @@ public struct RPCMetadata: Sendable, Hashable {
 
     public init() {}
 
-    public var isEmpty: Bool { entries.isEmpty }
-
     /// Accesses the first text value for a key. Setting it replaces all values for the key; nil removes them.
     public subscript(key: String) -> String? {
         get {
@@ -35,13 +33,6 @@ public struct RPCMetadata: Sendable, Hashable {
         set {
             removeAll(key)
             if let newValue { add(key, newValue) }
-        }
-    }
-
-    /// Returns all text values for a key.
-    public func strings(_ key: String) -> [String] {
-        entries.compactMap { entry in
-            if entry.key == key, case .string(let text) = entry.value { text } else { nil }
         }
     }
 

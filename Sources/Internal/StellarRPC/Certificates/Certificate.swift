@@ -38,12 +38,7 @@ package final class Certificate {
     deinit { X509_free(pointer) }
 
     /// The subject's common name; empty if there is none.
-    package var commonName: String {
-        var buffer = [CChar](repeating: 0, count: 256)
-        let size = CInt(buffer.count)
-        let count = X509_NAME_get_text_by_NID(X509_get_subject_name(pointer), NID_commonName, &buffer, size)
-        return String(decoding: buffer.prefix(max(0, Int(count))).map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
+    package var commonName: String { RPCPeerCertificate(pointer)?.commonName ?? "" }
 
     /// The DNS subject alternative names and the common name, in lower case.
     package var hostNames: Set<String> {

@@ -131,7 +131,6 @@ final class ClientCore: LoopMailboxReceiver {
         case .creditConnection(let id, let count): session(id)?.consumeConnection(count)
         case .ping(let id): session(id)?.ping(0)
         case .goAway(let id): session(id)?.goAway(.noError)
-        case .initialMetadata(let id, let metadata): calls[id]?.call.receive(initialMetadata: metadata)
         case .deliver(let id, let messages, let connection, let stream, let credit):
             guard let call = calls[id]?.call else { return }
             let credit = call.inbox.receive(messages, credit: credit)
@@ -178,9 +177,12 @@ final class ClientCore: LoopMailboxReceiver {
             let session = try connection.makeSession()
             let tlsHandler = try makeTLSHandler()
             let bound = NIOLoopBound((connection, session, tlsHandler), eventLoop: eventLoop)
+            // A literal address needs no resolver, which would start a thread.
+            var literal: SocketAddress?
             var isName = false
             if case .tcp(let host, let port) = address {
-                isName = (try? SocketAddress(ipAddress: host, port: port)) == nil
+                literal = try? SocketAddress(ipAddress: host, port: port)
+                isName = literal == nil
             }
             let bootstrap = ClientBootstrap(group: eventLoop)
                 .connectTimeout(TimeAmount(configuration.connectTimeout))
@@ -198,12 +200,7 @@ final class ClientCore: LoopMailboxReceiver {
             let channel =
                 switch address {
                 case .tcp(let host, let port):
-                    // A literal address needs no resolver, which would start a thread.
-                    if let address = try? SocketAddress(ipAddress: host, port: port) {
-                        bootstrap.connect(to: address)
-                    } else {
-                        bootstrap.connect(host: host, port: port)
-                    }
+                    literal.map { bootstrap.connect(to: $0) } ?? bootstrap.connect(host: host, port: port)
                 case .unix(let path):
                     if let open = configuration.openSocket {
                         eventLoop.makeFutureWithTask(open).assumeIsolated()

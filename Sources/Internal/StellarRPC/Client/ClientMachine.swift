@@ -34,7 +34,6 @@ package struct ClientMachine {
         case goAway(ConnectionID)
 
         // Results for the caller.
-        case initialMetadata(CallID, RPCMetadata)
         /// Deliver messages. `credit` is their flow-control cost in bytes.
         case deliver(CallID, [ByteBuffer], ConnectionID, Int32, credit: Int)
         /// The call is being replayed from the start, with this many bytes buffered.
@@ -154,9 +153,8 @@ package struct ClientMachine {
     mutating func apply(_ steps: [ClientStreamMachine.Effect], _ id: CallID) {
         for step in steps {
             switch step {
-            case .initialMetadata(let metadata):
+            case .responseBegan:
                 if let index = calls.index(forKey: id) { calls.values[index].commit() }
-                effects.append(.initialMetadata(id, metadata))
             case .message: break  // `deliver` carries it, with its credit.
             case .end(let error, let trailers, let reset): end(id, error, trailers, reset)
             }

@@ -8,7 +8,6 @@ public final class RPCClientCall: Sendable {
     let deadline: NIODeadline?
     let inbox: MessageInbox
     let gate: SendGate
-    private let initial = Eventually<RPCMetadata>()
     private let trailing = Eventually<RPCMetadata>()
     private let mailbox: LoopMailbox<ClientCommand>
     private let trailerObserver: (@Sendable (RPCMetadata) -> Void)?
@@ -50,13 +49,6 @@ public final class RPCClientCall: Sendable {
     /// The response messages, which can be iterated once. Iteration throws ``RPCError`` if the status is not OK.
     public var responses: RPCMessages { RPCMessages(inbox: inbox) }
 
-    /// Waits for the response headers and returns their metadata.
-    ///
-    /// - Throws: ``RPCError`` if the call failed before the headers arrived.
-    public func initialMetadata() async throws -> RPCMetadata {
-        try await initial.get()
-    }
-
     /// Waits for the call to end and returns its trailing metadata. For a failed call, see also ``RPCError/metadata``.
     public func trailingMetadata() async -> RPCMetadata {
         (try? await trailing.get()) ?? [:]
@@ -69,14 +61,8 @@ public final class RPCClientCall: Sendable {
 
     // Called by the event loop.
 
-    func receive(initialMetadata: RPCMetadata) {
-        initial.set(.success(initialMetadata))
-    }
-
     func end(_ error: RPCError?, trailers: RPCMetadata) {
         trailerObserver?(trailers)
-        // A trailers-only response has no initial metadata; that is not an error.
-        initial.set(error.map { .failure($0) } ?? .success([:]))
         trailing.set(.success(trailers))
         gate.close(error ?? RPCError(.cancelled, "the call has ended"))
         inbox.finish(error)

@@ -74,11 +74,6 @@ public final class RPCServerCall: Sendable {
         mailbox.send(.message(stream, message))
     }
 
-    /// Sends the response headers immediately instead of with the first message. Only the first call has an effect.
-    public func sendInitialMetadata(_ metadata: RPCMetadata) {
-        if case .connection(let mailbox) = destination { mailbox.send(.headers(stream, metadata)) }
-    }
-
     /// Sets the metadata to send in the trailers.
     public func setTrailingMetadata(_ metadata: RPCMetadata) {
         trailing.withLock { $0 = metadata }

@@ -51,11 +51,6 @@ public struct RPCMethodHandler: Sendable {
         if case .unary = body { true } else { false }
     }
 
-    private init(name: String, body: Body) {
-        self.name = name
-        self.body = body
-    }
-
     /// Returns a copy of the handler with its own maximum request size, in bytes.
     public func accepting(requestsUpTo bytes: Int) -> RPCMethodHandler {
         var handler = self
@@ -83,9 +78,7 @@ public struct RPCMethodHandler: Sendable {
                     try await body(call)
                 }
             }
-        var handler = RPCMethodHandler(name: name, body: checked)
-        handler.maxRequestSize = maxRequestSize
-        return handler
+        return RPCMethodHandler(name: name, body: checked, maxRequestSize: maxRequestSize)
     }
 
     /// Creates a handler that takes one encoded request and returns one encoded response.

@@ -4,7 +4,6 @@ import StellarInvariants
 
 /// A command sent from a handler or the server to a connection's event loop.
 enum ServerCommand: Sendable {
-    case headers(Int32, RPCMetadata)
     case message(Int32, ByteBuffer)
     case credit(Int32, Int)
     /// A handler is done: its response, if it returned one, and its status.
@@ -71,7 +70,6 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
 
     private func feed(_ command: ServerCommand) {
         switch command {
-        case .headers(let id, let metadata): machine.sendHeaders(id, metadata)
         case .message(let id, let message): machine.send(id, message)
         case .credit(let id, let count): machine.read(id, count)
         case .done(let id, let response, let error, let trailers):
@@ -201,11 +199,14 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         timer?.cancel()
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
         timer = eventLoop.scheduleTask(deadline: time) {
-            let connection = bound.value
-            connection.machine.tick(now: .now())
-            connection.perform()
-            connection.handler?.flush()
+            bound.value.timerFired { $0.tick(now: .now()) }
         }
+    }
+
+    private func timerFired(_ event: (inout ServerConnectionMachine) -> Void) {
+        event(&machine)
+        perform()
+        handler?.flush()
     }
 
     // MARK: Calls
@@ -227,10 +228,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         if let timeout = head.timeout {
             let bound = NIOLoopBound(self, eventLoop: eventLoop)
             stream.deadline = eventLoop.scheduleTask(in: TimeAmount(timeout)) {
-                let connection = bound.value
-                connection.machine.deadlinePassed(id)
-                connection.perform()
-                connection.handler?.flush()
+                bound.value.timerFired { $0.deadlinePassed(id) }
             }
         }
         streams[id] = stream
@@ -239,13 +237,6 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
 
     private func start(_ id: Int32, _ request: ByteBuffer?) {
         guard let stream = streams[id] else { return }
-        streams[id]?.task = HandlerTask.start(
-            stream.call,
-            stream.method,
-            request,
-            shared,
-            mailbox,
-            held
-        )
+        streams[id]?.task = HandlerTask.start(stream.call, stream.method, request, shared, mailbox, held)
     }
 }

@@ -51,10 +51,6 @@ struct ServerCallState {
 
 /// Handler events and the call lifecycle.
 extension ServerConnectionMachine {
-    package mutating func sendHeaders(_ id: Int32, _ metadata: RPCMetadata) {
-        change(id) { $0.sendHeaders(metadata) }
-    }
-
     package mutating func send(_ id: Int32, _ message: ByteBuffer) {
         change(id) { $0.send(message) }
     }

@@ -96,9 +96,6 @@ final class ServerShared: Sendable {
         return fields
     }
 
-    /// The bytes that all connections have reported.
-    var reportedBytes: Int { state.withLock { $0.budget.total } }
-
     /// Drains all connections, and refuses new ones.
     ///
     /// - Returns: A value that is set once the last connection has closed.

@@ -27,14 +27,6 @@ package struct ProtobufWriter: Sendable {
         message.writeImmutableBuffer(bytes)
     }
 
-    /// Writes a repeated int32, packed.
-    package mutating func write(_ values: [Int32], field: Int) {
-        guard !values.isEmpty else { return }
-        var packed = ProtobufWriter()
-        for value in values { packed.writeVarint(UInt64(bitPattern: Int64(value))) }
-        write(packed.message, field: field)
-    }
-
     private mutating func writeVarint(_ value: UInt64) {
         var rest = value
         while rest >= 0x80 {

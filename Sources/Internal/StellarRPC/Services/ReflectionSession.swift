@@ -8,7 +8,7 @@ package struct ReflectionSession: Sendable {
     private enum Query {
         case file(String)
         case symbol(String)
-        case `extension`(type: String, number: Int32)
+        case `extension`
         case extensionNumbers(String)
         case services
     }
@@ -32,20 +32,14 @@ package struct ReflectionSession: Sendable {
         switch query {
         case .file(let name): write(index.file(named: name), orMissing: "file \(name)", to: &response)
         case .symbol(let name): write(index.file(declaring: name), orMissing: "symbol \(name)", to: &response)
-        case .extension(let type, let number):
-            write(
-                index.file(extending: type, with: number),
-                orMissing: "extension \(number) of \(type)",
-                to: &response
-            )
+        case .extension: Self.writeError(.notFound, "the server has no extensions", to: &response)
         case .extensionNumbers(let type):
-            guard let numbers = index.extensionNumbers(of: type) else {
+            guard index.file(declaring: type) != nil else {
                 Self.writeError(.notFound, "type \(type) is unknown", to: &response)
                 break
             }
             var body = ProtobufWriter()
             body.write(type, field: 1)
-            body.write(numbers, field: 2)
             response.write(body.message, field: 5)
         case .services:
             var body = ProtobufWriter()
@@ -93,7 +87,7 @@ package struct ReflectionSession: Sendable {
                 case 1: host = try field.string()
                 case 3: query = .file(try field.string())
                 case 4: query = .symbol(try field.string())
-                case 5: query = try parseExtension(try field.bytes())
+                case 5: query = .extension
                 case 6: query = .extensionNumbers(try field.string())
                 case 7: query = .services
                 default: break
@@ -103,20 +97,5 @@ package struct ReflectionSession: Sendable {
         } catch {
             throw RPCError(.invalidArgument, "the request is not a ServerReflectionRequest: \(error)")
         }
-    }
-
-    /// ExtensionRequest: containing_type 1, extension_number 2.
-    private static func parseExtension(_ bytes: ByteBuffer) throws(ProtobufReader.Malformed) -> Query {
-        var type = ""
-        var number: Int32 = 0
-        var reader = ProtobufReader(bytes)
-        while let field = try reader.next() {
-            switch field.number {
-            case 1: type = try field.string()
-            case 2: number = try field.int32()
-            default: break
-            }
-        }
-        return .extension(type: type, number: number)
     }
 }

@@ -1,9 +1,10 @@
 package import NIOCore
 
-/// The client state machine for one gRPC call. It turns headers and data into metadata, messages and a status.
+/// The client state machine for one gRPC call. It turns headers and data into messages and a status.
 package struct ClientStreamMachine {
     package enum Effect: Hashable {
-        case initialMetadata(RPCMetadata)
+        /// The response's headers are valid. Their custom metadata is ignored.
+        case responseBegan
         case message(ByteBuffer)
         /// The call has ended, with a nil error for OK. `reset` is the RST_STREAM code to send if the stream is still
         /// open.
@@ -64,18 +65,14 @@ package struct ClientStreamMachine {
                 )
             )
         }
-        do throws(RPCError) {
-            let metadata = try Self.metadata(fields)
-            state = .open
-            return [.initialMetadata(metadata)]
-        } catch {
-            return fail(error)
-        }
+        state = .open
+        return [.responseBegan]
     }
 
     private mutating func receiveTrailers(_ fields: [HTTP2Header]) -> [Effect] {
         do throws(RPCError) {
-            let trailers = try Self.metadata(fields)
+            var trailers = RPCMetadata()
+            for field in fields { try trailers.take(field) }
             guard let text = fields.first(where: { $0.name == "grpc-status" })?.value else {
                 return fail(RPCError(.unknown, "the server's trailers have no grpc-status"))
             }
@@ -133,11 +130,5 @@ package struct ClientStreamMachine {
         guard state != .ended else { return [] }
         state = .ended
         return [.end(error, trailers: error.metadata, reset: reset)]
-    }
-
-    private static func metadata(_ fields: [HTTP2Header]) throws(RPCError) -> RPCMetadata {
-        var metadata = RPCMetadata()
-        for field in fields { try metadata.take(field) }
-        return metadata
     }
 }

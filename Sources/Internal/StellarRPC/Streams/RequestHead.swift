@@ -20,14 +20,12 @@ package struct RequestHead: Sendable, Hashable {
         self.init(path: "")
         var isPost = false
         var isGRPC = false
-        var hasContentType = false
         var encoding: String?
         for field in fields {
             switch field.name {
             case ":method": isPost = field.value == "POST"
             case ":path": path = field.value
             case "content-type":
-                hasContentType = true
                 isGRPC = Self.isGRPC(contentType: field.value)
             case "grpc-timeout":
                 guard let timeout = GRPCTimeout.parse(field.value) else {
@@ -44,10 +42,8 @@ package struct RequestHead: Sendable, Hashable {
             }
         }
         guard isPost else { throw .http(405) }
-        guard hasContentType, isGRPC else { throw .http(415) }
+        guard isGRPC else { throw .http(415) }
         if let encoding, encoding != "identity" {
-            var metadata = RPCMetadata()
-            metadata.add("grpc-accept-encoding", "identity")
             throw .status(
                 RPCError(.unimplemented, "grpc-encoding \(encoding.prefix(20)) is not supported: send identity")
             )
@@ -57,10 +53,7 @@ package struct RequestHead: Sendable, Hashable {
     /// Whether a content type is `application/grpc`, with or without `+` and a format or `;` and a parameter.
     package static func isGRPC(contentType: String) -> Bool {
         let name = "application/grpc"
-        guard contentType.hasPrefix(name) else { return false }
-        guard contentType.utf8.count > name.utf8.count else { return true }
-        let next = contentType.utf8[contentType.utf8.index(contentType.utf8.startIndex, offsetBy: name.utf8.count)]
-        return next == UInt8(ascii: "+") || next == UInt8(ascii: ";")
+        return contentType == name || contentType.hasPrefix(name + "+") || contentType.hasPrefix(name + ";")
     }
 
     /// The header list that a client sends.
@@ -72,15 +65,15 @@ package struct RequestHead: Sendable, Hashable {
         timeout: Duration?,
         metadata: RPCMetadata
     ) -> [HTTP2Header] {
-        var fields: [HTTP2Header] = []
-        fields.reserveCapacity(9 + metadata.entries.count)
-        fields.append(HTTP2Header(":method", "POST"))
-        fields.append(HTTP2Header(":scheme", scheme))
-        fields.append(HTTP2Header(":path", path))
-        fields.append(HTTP2Header(":authority", authority))
-        fields.append(HTTP2Header("content-type", "application/grpc"))
-        fields.append(HTTP2Header("te", "trailers"))
-        fields.append(HTTP2Header("user-agent", userAgent))
+        var fields = [
+            HTTP2Header(":method", "POST"),
+            HTTP2Header(":scheme", scheme),
+            HTTP2Header(":path", path),
+            HTTP2Header(":authority", authority),
+            HTTP2Header("content-type", "application/grpc"),
+            HTTP2Header("te", "trailers"),
+            HTTP2Header("user-agent", userAgent),
+        ]
         if let timeout { fields.append(HTTP2Header("grpc-timeout", GRPCTimeout.format(timeout))) }
         metadata.append(to: &fields)
         return fields

@@ -99,21 +99,10 @@ package struct ServerStreamMachine {
         return finish(error, trailers: error.metadata) + [.cancel(error)]
     }
 
-    /// The handler sends headers; only the first call has an effect.
-    package mutating func sendHeaders(_ metadata: RPCMetadata) -> [Effect] {
-        guard response == .none else { return [] }
-        response = .open
-        var fields = Self.responseFields
-        metadata.append(to: &fields)
-        return [.sendHeaders(fields)]
-    }
-
     package mutating func send(_ message: ByteBuffer) -> [Effect] {
-        switch response {
-        case .none: sendHeaders([:]) + [.sendMessage(message)]
-        case .open: [.sendMessage(message)]
-        case .ended: []
-        }
+        guard !isEnded else { return [] }
+        defer { response = .open }
+        return response == .open ? [.sendMessage(message)] : [.sendHeaders(Self.responseFields), .sendMessage(message)]
     }
 
     /// The handler has ended the call.

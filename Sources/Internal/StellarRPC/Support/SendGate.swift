@@ -17,24 +17,17 @@ package final class SendGate: Sendable {
         self.limit = limit
     }
 
-    /// The number of bytes queued but not yet written.
-    package var buffered: Int { state.withLock { $0.buffered } }
-
     /// Adds `bytes`; suspends first while the limit is reached. A message larger than the limit enters alone.
     ///
     /// - Throws: `RPCError` once closed; `cancelled` if the task is cancelled.
     package func enter(_ bytes: Int) async throws {
-        while true {
-            let entered = try state.withLock { state -> Bool in
-                if let closed = state.closed { throw closed }
-                guard state.buffered < limit, state.waiters.isEmpty else { return false }
-                state.buffered += bytes
-                return true
-            }
-            if entered { return }
-            try await wait(bytes)
-            return
+        let entered = try state.withLock { state -> Bool in
+            if let closed = state.closed { throw closed }
+            guard state.buffered < limit, state.waiters.isEmpty else { return false }
+            state.buffered += bytes
+            return true
         }
+        if !entered { try await wait(bytes) }
     }
 
     /// Waits in order of arrival.

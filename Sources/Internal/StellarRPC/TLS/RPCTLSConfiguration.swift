@@ -43,8 +43,6 @@ public enum RPCTLSConfiguration {
         /// The certificates of one PEM file.
         case file(String)
 
-        /// The certificates of a directory: every `*.pem`, `*.crt` and `*.cer` in it, and OpenSSL's hashed names.
-        case directory(String)
     }
 
     /// TLS settings for a client.

@@ -198,16 +198,13 @@ enum TLSRole: Sendable, Hashable {
         }
     }
 
-    /// The files and directories of the configuration.
+    /// The files of the configuration.
     var paths: [String] {
         func paths(_ identity: RPCTLSConfiguration.Identity?) -> [String] {
             identity.map { [$0.certificateChainFile, $0.privateKeyFile] } ?? []
         }
         func paths(_ roots: RPCTLSConfiguration.TrustRoots) -> [String] {
-            switch roots {
-            case .system: []
-            case .file(let path), .directory(let path): [path]
-            }
+            if case .file(let path) = roots { [path] } else { [] }
         }
         switch self {
         case .client(let client):

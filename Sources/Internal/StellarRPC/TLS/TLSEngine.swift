@@ -255,11 +255,7 @@ package struct TLSEngine: ~Copyable {
             if side != .server || SSL_get_verify_result(ssl) == X509_V_OK { peer = RPCPeerCertificate(certificate) }
             X509_free(certificate)
         }
-        return TLSEstablished(
-            peerCertificate: peer,
-            version: String(cString: SSL_get_version(ssl)),
-            cipher: SSL_get_current_cipher(ssl).flatMap { SSL_CIPHER_get_name($0) }.map { String(cString: $0) } ?? ""
-        )
+        return TLSEstablished(peerCertificate: peer, version: String(cString: SSL_get_version(ssl)))
     }
 
     private static func wrongName(_ certificate: RPCPeerCertificate?, _ uri: String) -> RPCTLSError {
@@ -288,7 +284,4 @@ package struct TLSEstablished: Sendable, Equatable {
 
     /// The protocol version, such as `TLSv1.3`.
     package var version: String
-
-    /// The cipher suite, such as `TLS_AES_256_GCM_SHA384`.
-    package var cipher: String
 }

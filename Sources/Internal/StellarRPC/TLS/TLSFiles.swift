@@ -66,28 +66,14 @@ enum TLSFiles {
             guard SSL_CTX_load_verify_file(context, path) == 1 else {
                 throw unusable("CA certificate", path, OpenSSLFailure.take())
             }
-        case .directory(let path):
-            for file in try certificates(in: path) {
-                guard SSL_CTX_load_verify_file(context, file) == 1 else {
-                    throw unusable("CA certificate", file, OpenSSLFailure.take())
-                }
-            }
-            // OpenSSL finds hashed names (openssl rehash) when it needs them.
-            _ = SSL_CTX_load_verify_dir(context, path)
         }
     }
 
     /// Advertises the accepted CA names, so that a client with several certificates can choose one. The system store is
     /// too large to advertise.
     static func nameAuthorities(_ roots: RPCTLSConfiguration.TrustRoots, in context: OpaquePointer) {
-        let files: [String] =
-            switch roots {
-            case .system: []
-            case .file(let path): [path]
-            case .directory(let path): (try? certificates(in: path)) ?? []
-            }
-        guard !files.isEmpty, let names = COpenSSL_X509_NAME_list() else { return }
-        for file in files { _ = SSL_add_file_cert_subjects_to_stack(names, file) }
+        guard case .file(let path) = roots, let names = COpenSSL_X509_NAME_list() else { return }
+        _ = SSL_add_file_cert_subjects_to_stack(names, path)
         SSL_CTX_set_client_CA_list(context, names)
         OpenSSLFailure.clear()
     }
@@ -122,28 +108,9 @@ enum TLSFiles {
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
         throw RPCTLSError(.configuration, "every user of this host can read the key \(path); run: chmod 600 \(path)")
     }
-
-    private static func certificates(in directory: String) throws(RPCTLSError) -> [String] {
-        guard let stream = opendir(directory) else {
-            throw RPCTLSError(
-                .configuration,
-                "CA directory \(directory) cannot be read: \(Errno(rawValue: errno))"
-            )
-        }
-        defer { closedir(stream) }
-        var files: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            guard [".pem", ".crt", ".cer"].contains(where: name.hasSuffix) else { continue }
-            files.append("\(directory)/\(name)")
-        }
-        return files.sorted()
-    }
 }
 
-/// The identity and modification time of a file or directory, to detect a change without reading it.
+/// The identity and modification time of a file, to detect a change without reading it.
 struct TLSFileStamp: Hashable {
     private var device: UInt = 0
     private var inode: UInt = 0

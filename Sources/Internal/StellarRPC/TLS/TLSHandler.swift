@@ -63,10 +63,6 @@ package final class TLSHandler: ChannelDuplexHandler {
         encrypt(plaintext, context: context, promise: promise)
     }
 
-    package func flush(context: ChannelHandlerContext) {
-        context.flush()
-    }
-
     package func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         if mode != .input, !isDone {
             perform(engine.close(), context: context)
