@@ -88,12 +88,7 @@ public final class ContainerRuntime: Sendable {
     }
 
     func requestVersion() async throws -> RuntimeVersion {
-        let response: ContainerdVersionVersionResponse = try await call(
-            .version,
-            Google_Protobuf_Empty(),
-            timeout: Self.quickTimeout,
-            naming: "containerd"
-        )
+        let response = try await call(VersionMethod.version, .init(), timeout: Self.quickTimeout, naming: "containerd")
         return RuntimeVersion(version: response.version, revision: response.revision)
     }
 

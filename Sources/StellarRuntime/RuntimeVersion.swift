@@ -5,11 +5,6 @@ public struct RuntimeVersion: Sendable, Hashable {
     /// The Git commit, or empty if the distribution omits it.
     public var revision: String
 
-    package init(version: String, revision: String) {
-        self.version = version
-        self.revision = revision
-    }
-
     /// The first number of ``version``; nil if it does not start with one.
     public var major: Int? {
         Int(version.drop { $0 == "v" }.prefix { $0.isNumber })

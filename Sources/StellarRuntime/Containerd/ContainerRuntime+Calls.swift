@@ -1,8 +1,8 @@
 import FoundationEssentials
 import StellarCore
-package import StellarRPC
+import StellarRPC
 import StellarRPCProtobuf
-package import SwiftProtobuf
+import SwiftProtobuf
 
 extension ContainerRuntime {
     /// The timeout for calls that only read containerd's local database. A slower response means that containerd hangs.
@@ -12,9 +12,13 @@ extension ContainerRuntime {
 
     /// Returns the options for a call in this namespace.
     ///
-    /// - Parameter timeout: The timeout, or nil for none.
-    package func options(timeout: Duration? = ContainerRuntime.quickTimeout) -> RPCCallOptions {
-        RPCCallOptions(metadata: ["containerd-namespace": namespace], timeout: timeout)
+    /// - Parameters:
+    ///   - timeout: The timeout, or nil for none.
+    ///   - lease: The lease that protects what the call creates from garbage collection.
+    func options(timeout: Duration?, lease: String? = nil) -> RPCCallOptions {
+        var options = RPCCallOptions(metadata: ["containerd-namespace": namespace], timeout: timeout)
+        if let lease { options.metadata.add("containerd-lease", lease) }
+        return options
     }
 
     /// Makes a unary call in this namespace.
@@ -22,15 +26,16 @@ extension ContainerRuntime {
     /// - Parameters:
     ///   - thing: The subject of the call for error messages, such as `container "example.redis.0"`.
     /// - Throws: `StellarError` as explained by ``explained(_:about:)``.
-    package func call<Request: Message, Response: Message>(
-        _ method: RPCMethod,
+    @discardableResult
+    func call<Request, Response>(
+        _ method: ContainerdMethod<Request, Response>,
         _ request: Request,
-        returning: Response.Type = Response.self,
         timeout: Duration? = ContainerRuntime.quickTimeout,
+        lease: String? = nil,
         naming thing: @autoclosure () -> String
     ) async throws -> Response {
         do {
-            return try await client.unary(method, request, returning: Response.self, options: options(timeout: timeout))
+            return try await client.unary(method.method, request, options: options(timeout: timeout, lease: lease))
         } catch {
             throw explained(error, about: thing())
         }

@@ -1,109 +1,135 @@
-package import StellarRPC
+import StellarRPC
+import SwiftProtobuf
 
-/// The methods of containerd's API that we call.
-extension RPCMethod {
-    package static let version = RPCMethod("containerd.services.version.v1.Version", "Version")
-    package static let plugins = RPCMethod("containerd.services.introspection.v1.Introspection", "Plugins")
-    package static let server = RPCMethod("containerd.services.introspection.v1.Introspection", "Server")
+/// A unary method of containerd's API, with the types of its messages.
+struct ContainerdMethod<Request: Message, Response: Message> {
+    let method: RPCMethod
+
+    init(_ service: String, _ name: String) { method = RPCMethod(service, name) }
 }
 
-/// Methods on namespaces.
-package enum NamespacesMethod {
-    private static let service = "containerd.services.namespaces.v1.Namespaces"
-    package static let get = RPCMethod(service, "Get")
-    package static let list = RPCMethod(service, "List")
-    package static let create = RPCMethod(service, "Create")
-    package static let delete = RPCMethod(service, "Delete")
+enum VersionMethod {
+    private static let service = "containerd.services.version.v1.Version"
+    static let version: ContainerdMethod<Google_Protobuf_Empty, ContainerdVersionVersionResponse> =
+        .init(service, "Version")
 }
 
-/// Methods on leases.
-package enum LeasesMethod {
+enum IntrospectionMethod {
+    private static let service = "containerd.services.introspection.v1.Introspection"
+    static let plugins:
+        ContainerdMethod<ContainerdIntrospectionPluginsRequest, ContainerdIntrospectionPluginsResponse> =
+            .init(service, "Plugins")
+}
+
+enum LeasesMethod {
     private static let service = "containerd.services.leases.v1.Leases"
-    package static let create = RPCMethod(service, "Create")
-    package static let delete = RPCMethod(service, "Delete")
-    package static let list = RPCMethod(service, "List")
-    package static let addResource = RPCMethod(service, "AddResource")
-    package static let deleteResource = RPCMethod(service, "DeleteResource")
-    package static let listResources = RPCMethod(service, "ListResources")
+    static let addResource: ContainerdMethod<ContainerdLeasesAddResourceRequest, Google_Protobuf_Empty> =
+        .init(service, "AddResource")
+    static let create: ContainerdMethod<ContainerdLeasesCreateRequest, ContainerdLeasesCreateResponse> =
+        .init(service, "Create")
+    static let delete: ContainerdMethod<ContainerdLeasesDeleteRequest, Google_Protobuf_Empty> = .init(service, "Delete")
+    static let list: ContainerdMethod<ContainerdLeasesListRequest, ContainerdLeasesListResponse> =
+        .init(service, "List")
 }
 
-/// Methods of the content store.
-package enum ContentMethod {
+enum ContentMethod {
     private static let service = "containerd.services.content.v1.Content"
-    package static let info = RPCMethod(service, "Info")
-    package static let update = RPCMethod(service, "Update")
-    package static let list = RPCMethod(service, "List")
-    package static let delete = RPCMethod(service, "Delete")
-    package static let read = RPCMethod(service, "Read")
-    package static let status = RPCMethod(service, "Status")
-    package static let listStatuses = RPCMethod(service, "ListStatuses")
-    package static let write = RPCMethod(service, "Write")
-    package static let abort = RPCMethod(service, "Abort")
+    static let abort: ContainerdMethod<ContainerdContentAbortRequest, Google_Protobuf_Empty> = .init(service, "Abort")
+    static let info: ContainerdMethod<ContainerdContentInfoRequest, ContainerdContentInfoResponse> =
+        .init(service, "Info")
+    static let status: ContainerdMethod<ContainerdContentStatusRequest, ContainerdContentStatusResponse> =
+        .init(service, "Status")
+    static let update: ContainerdMethod<ContainerdContentUpdateRequest, ContainerdContentUpdateResponse> =
+        .init(service, "Update")
+    static let read = RPCMethod(service, "Read")
+    static let write = RPCMethod(service, "Write")
 }
 
-/// Methods on image names.
-package enum ImagesMethod {
+enum ImagesMethod {
     private static let service = "containerd.services.images.v1.Images"
-    package static let get = RPCMethod(service, "Get")
-    package static let list = RPCMethod(service, "List")
-    package static let create = RPCMethod(service, "Create")
-    package static let update = RPCMethod(service, "Update")
-    package static let delete = RPCMethod(service, "Delete")
+    static let create: ContainerdMethod<ContainerdImagesCreateImageRequest, ContainerdImagesCreateImageResponse> =
+        .init(service, "Create")
+    static let delete: ContainerdMethod<ContainerdImagesDeleteImageRequest, Google_Protobuf_Empty> =
+        .init(service, "Delete")
+    static let get: ContainerdMethod<ContainerdImagesGetImageRequest, ContainerdImagesGetImageResponse> =
+        .init(service, "Get")
+    static let list: ContainerdMethod<ContainerdImagesListImagesRequest, ContainerdImagesListImagesResponse> =
+        .init(service, "List")
+    static let update: ContainerdMethod<ContainerdImagesUpdateImageRequest, ContainerdImagesUpdateImageResponse> =
+        .init(service, "Update")
 }
 
-/// Methods of the snapshotters.
-package enum SnapshotsMethod {
+enum SnapshotsMethod {
     private static let service = "containerd.services.snapshots.v1.Snapshots"
-    package static let prepare = RPCMethod(service, "Prepare")
-    package static let view = RPCMethod(service, "View")
-    package static let mounts = RPCMethod(service, "Mounts")
-    package static let commit = RPCMethod(service, "Commit")
-    package static let remove = RPCMethod(service, "Remove")
-    package static let stat = RPCMethod(service, "Stat")
-    package static let update = RPCMethod(service, "Update")
-    package static let list = RPCMethod(service, "List")
-    package static let usage = RPCMethod(service, "Usage")
+    static let commit: ContainerdMethod<ContainerdSnapshotsCommitSnapshotRequest, Google_Protobuf_Empty> =
+        .init(service, "Commit")
+    static let mounts: ContainerdMethod<ContainerdSnapshotsMountsRequest, ContainerdSnapshotsMountsResponse> =
+        .init(service, "Mounts")
+    static let prepare:
+        ContainerdMethod<ContainerdSnapshotsPrepareSnapshotRequest, ContainerdSnapshotsPrepareSnapshotResponse> =
+            .init(service, "Prepare")
+    static let remove: ContainerdMethod<ContainerdSnapshotsRemoveSnapshotRequest, Google_Protobuf_Empty> =
+        .init(service, "Remove")
+    static let stat: ContainerdMethod<ContainerdSnapshotsStatSnapshotRequest, ContainerdSnapshotsStatSnapshotResponse> =
+        .init(service, "Stat")
+    static let usage: ContainerdMethod<ContainerdSnapshotsUsageRequest, ContainerdSnapshotsUsageResponse> =
+        .init(service, "Usage")
+    static let list = RPCMethod(service, "List")
 }
 
-/// Methods of the differ.
-package enum DiffMethod {
+enum DiffMethod {
     private static let service = "containerd.services.diff.v1.Diff"
-    package static let apply = RPCMethod(service, "Apply")
-    package static let diff = RPCMethod(service, "Diff")
+    static let apply: ContainerdMethod<ContainerdDiffApplyRequest, ContainerdDiffApplyResponse> =
+        .init(service, "Apply")
 }
 
-/// Methods on container records.
-package enum ContainersMethod {
+enum ContainersMethod {
     private static let service = "containerd.services.containers.v1.Containers"
-    package static let get = RPCMethod(service, "Get")
-    package static let list = RPCMethod(service, "List")
-    package static let create = RPCMethod(service, "Create")
-    package static let update = RPCMethod(service, "Update")
-    package static let delete = RPCMethod(service, "Delete")
+    static let create:
+        ContainerdMethod<ContainerdContainersCreateContainerRequest, ContainerdContainersCreateContainerResponse> =
+            .init(service, "Create")
+    static let delete: ContainerdMethod<ContainerdContainersDeleteContainerRequest, Google_Protobuf_Empty> =
+        .init(service, "Delete")
+    static let get:
+        ContainerdMethod<ContainerdContainersGetContainerRequest, ContainerdContainersGetContainerResponse> =
+            .init(service, "Get")
+    static let list:
+        ContainerdMethod<ContainerdContainersListContainersRequest, ContainerdContainersListContainersResponse> =
+            .init(service, "List")
+    static let update:
+        ContainerdMethod<ContainerdContainersUpdateContainerRequest, ContainerdContainersUpdateContainerResponse> =
+            .init(service, "Update")
 }
 
-/// Methods on tasks.
-package enum TasksMethod {
+enum TasksMethod {
     private static let service = "containerd.services.tasks.v1.Tasks"
-    package static let create = RPCMethod(service, "Create")
-    package static let start = RPCMethod(service, "Start")
-    package static let delete = RPCMethod(service, "Delete")
-    package static let get = RPCMethod(service, "Get")
-    package static let list = RPCMethod(service, "List")
-    package static let kill = RPCMethod(service, "Kill")
-    package static let exec = RPCMethod(service, "Exec")
-    package static let deleteProcess = RPCMethod(service, "DeleteProcess")
-    package static let resizePty = RPCMethod(service, "ResizePty")
-    package static let closeIO = RPCMethod(service, "CloseIO")
-    package static let resume = RPCMethod(service, "Resume")
-    package static let listPids = RPCMethod(service, "ListPids")
-    package static let metrics = RPCMethod(service, "Metrics")
-    package static let wait = RPCMethod(service, "Wait")
+    static let closeIO: ContainerdMethod<ContainerdTasksCloseIORequest, Google_Protobuf_Empty> =
+        .init(service, "CloseIO")
+    static let create: ContainerdMethod<ContainerdTasksCreateTaskRequest, ContainerdTasksCreateTaskResponse> =
+        .init(service, "Create")
+    static let delete: ContainerdMethod<ContainerdTasksDeleteTaskRequest, ContainerdTasksDeleteResponse> =
+        .init(service, "Delete")
+    static let deleteProcess: ContainerdMethod<ContainerdTasksDeleteProcessRequest, ContainerdTasksDeleteResponse> =
+        .init(service, "DeleteProcess")
+    static let exec: ContainerdMethod<ContainerdTasksExecProcessRequest, Google_Protobuf_Empty> = .init(service, "Exec")
+    static let get: ContainerdMethod<ContainerdTasksGetRequest, ContainerdTasksGetResponse> = .init(service, "Get")
+    static let kill: ContainerdMethod<ContainerdTasksKillRequest, Google_Protobuf_Empty> = .init(service, "Kill")
+    static let list: ContainerdMethod<ContainerdTasksListTasksRequest, ContainerdTasksListTasksResponse> =
+        .init(service, "List")
+    static let listPids: ContainerdMethod<ContainerdTasksListPidsRequest, ContainerdTasksListPidsResponse> =
+        .init(service, "ListPids")
+    static let resizePty: ContainerdMethod<ContainerdTasksResizePtyRequest, Google_Protobuf_Empty> =
+        .init(service, "ResizePty")
+    static let resume: ContainerdMethod<ContainerdTasksResumeTaskRequest, Google_Protobuf_Empty> =
+        .init(service, "Resume")
+    static let start: ContainerdMethod<ContainerdTasksStartRequest, ContainerdTasksStartResponse> =
+        .init(service, "Start")
+    static let wait: ContainerdMethod<ContainerdTasksWaitRequest, ContainerdTasksWaitResponse> = .init(service, "Wait")
 }
 
-/// Methods on events.
-package enum EventsMethod {
+enum EventsMethod {
     private static let service = "containerd.services.events.v1.Events"
-    package static let publish = RPCMethod(service, "Publish")
-    package static let subscribe = RPCMethod(service, "Subscribe")
+    static let publish: ContainerdMethod<ContainerdEventsPublishRequest, Google_Protobuf_Empty> =
+        .init(service, "Publish")
+    static let subscribe = RPCMethod(service, "Subscribe")
 }

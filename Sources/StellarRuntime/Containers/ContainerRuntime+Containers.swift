@@ -21,12 +21,7 @@ extension ContainerRuntime {
     private func containerRecords(filters: [String]) async throws -> [ContainerdContainersContainer] {
         var request = ContainerdContainersListContainersRequest()
         request.filters = filters
-        let list: ContainerdContainersListContainersResponse = try await call(
-            ContainersMethod.list,
-            request,
-            naming: "containers"
-        )
-        return list.containers
+        return try await call(ContainersMethod.list, request, naming: "containers").containers
     }
 
     /// Throws unless containerd responds and can look up a container in its database.
@@ -53,11 +48,7 @@ extension ContainerRuntime {
         request.container.labels = request.container.labels.filter { !removed.contains($0.key) }.merging(labels) { $1 }
         request.container.extensions.merge(extensions.mapValues(\.any)) { $1 }
         request.updateMask.paths = ["labels", "extensions"]
-        let _: ContainerdContainersUpdateContainerResponse = try await call(
-            ContainersMethod.update,
-            request,
-            naming: "container \"\(id)\""
-        )
+        try await call(ContainersMethod.update, request, naming: "container \"\(id)\"")
     }
 
     /// Returns a container's containerd record.
@@ -66,12 +57,7 @@ extension ContainerRuntime {
     func record(_ id: String) async throws -> ContainerdContainersContainer {
         var request = ContainerdContainersGetContainerRequest()
         request.id = id
-        let response: ContainerdContainersGetContainerResponse = try await call(
-            ContainersMethod.get,
-            request,
-            naming: "container \"\(id)\""
-        )
-        return response.container
+        return try await call(ContainersMethod.get, request, naming: "container \"\(id)\"").container
     }
 }
 

@@ -132,11 +132,8 @@ extension ContainerRuntime {
         do {
             _ = try await record(id)
         } catch  where says(error, .notFound) {
-            for key in [id]
-                + service.mounts.indices.filter({ service.mounts[$0].contentImage != nil }).map({
-                    Self.contentKey(of: id, mount: $0)
-                })
-            {
+            let contents = service.mounts.indices.filter { service.mounts[$0].contentImage != nil }
+            for key in [id] + contents.map({ Self.contentKey(of: id, mount: $0) }) {
                 try? await removeSnapshot(key, snapshotter: service.snapshotter)
             }
         } catch {
@@ -169,11 +166,7 @@ extension ContainerRuntime {
     func addRecord(_ record: ContainerdContainersContainer) async throws {
         var request = ContainerdContainersCreateContainerRequest()
         request.container = record
-        let _: ContainerdContainersCreateContainerResponse = try await call(
-            ContainersMethod.create,
-            request,
-            naming: "container \"\(record.id)\""
-        )
+        try await call(ContainersMethod.create, request, naming: "container \"\(record.id)\"")
     }
 
     /// Whether the labels mark a container that Stellar created.
@@ -320,11 +313,6 @@ extension ContainerRuntime {
         var made = try specified(specification) { [input] () throws(StellarError) in try OCISpecification.make(input) }
         if let mapping { made.map(mapping, path: specification.userNamespace) }
         made.hostname = specification.hostname
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        return ContainerInfo.Document(
-            typeURL: ContainerInfo.specificationTypeURL,
-            value: Array(try encoder.encode(made))
-        )
+        return ContainerInfo.Document(typeURL: ContainerInfo.specificationTypeURL, value: try made.json())
     }
 }

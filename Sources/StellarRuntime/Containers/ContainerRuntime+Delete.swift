@@ -24,11 +24,7 @@ extension ContainerRuntime {
         var request = ContainerdContainersDeleteContainerRequest()
         request.id = id
         do {
-            let _: Google_Protobuf_Empty = try await call(
-                ContainersMethod.delete,
-                request,
-                naming: "container \"\(id)\""
-            )
+            try await call(ContainersMethod.delete, request, naming: "container \"\(id)\"")
         } catch  where says(error, .notFound) {
             logger.trace("record already deleted", metadata: ["id": "\(id)"])
         }

@@ -24,11 +24,7 @@ extension ContainerRuntime {
         guard request.container != stored else { return }
         request.container.extensions[Self.originalExtension] = original
         request.updateMask.paths = ["spec", "extensions"]
-        let _: ContainerdContainersUpdateContainerResponse = try await call(
-            ContainersMethod.update,
-            request,
-            naming: "container \"\(id)\""
-        )
+        try await call(ContainersMethod.update, request, naming: "container \"\(id)\"")
     }
 
     /// Gives the process's user its secret files. They are written before that user has been looked up in the image.

@@ -5,13 +5,6 @@ import StellarRPC
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// Returns the containers that have a `stellar.io/` label, and the snapshots that Stellar created.
-    package func owned() async throws -> (containers: [ContainerInfo], snapshots: [OwnedSnapshot]) {
-        async let snapshots = ownedSnapshots()
-        let containers = try await containers().filter { Self.isOurs($0.labels) }
-        return (containers, try await snapshots)
-    }
-
     /// Removes Stellar's leftover containers and snapshots, and tasks without a container (which `ctr` can cause).
     ///
     /// Use this at startup to recover from a crash. Call ``waitForPendingWork()`` first, and do not create containers

@@ -25,7 +25,7 @@ extension ContainerRuntime {
             do {
                 try await subscribe { event in
                     if event.kind == .resynchronize { pause = Self.eventBackoff.first }
-                    mailbox.put(event)
+                    mailbox.push(event)
                 }
             } catch {
                 logger.debug("events interrupted", metadata: ["error": "\(error)", "again in": "\(pause)"])
@@ -33,7 +33,7 @@ extension ContainerRuntime {
             try? await ContinuousClock().sleep(for: pause)
             pause = Self.eventBackoff.delay(after: pause)
         }
-        mailbox.close()
+        mailbox.finish()
     }
 
     /// Runs one subscription until its stream breaks.
@@ -82,7 +82,7 @@ extension ContainerRuntime {
         request.topic = topic
         request.event.typeURL = "google.protobuf.Empty"
         while !Task.isCancelled {
-            let _: Google_Protobuf_Empty = try await call(EventsMethod.publish, request, naming: "events")
+            try await call(EventsMethod.publish, request, naming: "events")
             do { try await ContinuousClock().sleep(for: Self.markerPause) } catch { return }
         }
     }

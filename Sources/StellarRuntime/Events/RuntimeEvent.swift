@@ -25,10 +25,4 @@ public struct RuntimeEvent: Sendable, Hashable {
     public var kind: Kind
     /// The time of the event, by containerd's clock.
     public var time: Date
-
-    package init(id: String, kind: Kind, time: Date) {
-        self.id = id
-        self.kind = kind
-        self.time = time
-    }
 }

@@ -1,3 +1,5 @@
+import StellarSystem
+
 /// A sequence of a ``ContainerRuntime``'s container events.
 ///
 /// Begins with ``RuntimeEvent/Kind/resynchronize``: a reader that lists the containers after it misses nothing. The
@@ -15,7 +17,7 @@ public struct RuntimeEvents: AsyncSequence, Sendable {
         private let reader: Task<Void, Never>
 
         init(runtime: ContainerRuntime) {
-            let mailbox = EventMailbox()
+            let mailbox = EventMailbox(EventBacklog())
             self.mailbox = mailbox
             // The task is unstructured because an iterator has no scope. `deinit` cancels it.
             reader = Task { try? await runtime.lifetime.run { await runtime.deliverEvents(to: mailbox) } }
@@ -23,7 +25,7 @@ public struct RuntimeEvents: AsyncSequence, Sendable {
 
         deinit {
             reader.cancel()
-            mailbox.close()
+            mailbox.finish()
         }
 
         /// Waits for the next event. Returns nil at the end of the sequence.

@@ -54,11 +54,7 @@ extension ContainerRuntime {
                 update.image = image
                 update.image.labels[ContentLabels.resolved] = "true"
                 update.updateMask.paths = ["labels.\(ContentLabels.resolved)"]
-                let _: ContainerdImagesUpdateImageResponse = try await call(
-                    ImagesMethod.update,
-                    update,
-                    naming: "image \(image.name)"
-                )
+                try await call(ImagesMethod.update, update, naming: "image \(image.name)")
             }
         }
     }
@@ -81,12 +77,7 @@ extension ContainerRuntime {
     }
 
     func imageRecords() async throws -> [ContainerdImagesImage] {
-        let response: ContainerdImagesListImagesResponse = try await call(
-            ImagesMethod.list,
-            ContainerdImagesListImagesRequest(),
-            naming: "images"
-        )
-        return response.images
+        try await call(ImagesMethod.list, .init(), naming: "images").images
     }
 }
 

@@ -42,13 +42,7 @@ extension ContainerRuntime {
             request.name = name
             request.sync = name == names.last
             _ = try await ifPresent {
-                try await call(
-                    ImagesMethod.delete,
-                    request,
-                    returning: Google_Protobuf_Empty.self,
-                    timeout: Self.slowTimeout,
-                    naming: "image \(name)"
-                )
+                try await call(ImagesMethod.delete, request, timeout: Self.slowTimeout, naming: "image \(name)")
             }
         }
     }
@@ -140,16 +134,7 @@ extension ContainerRuntime {
     func imageRecord(_ name: String) async throws -> ContainerdImagesImage? {
         var request = ContainerdImagesGetImageRequest()
         request.name = name
-        do {
-            let response: ContainerdImagesGetImageResponse = try await call(
-                ImagesMethod.get,
-                request,
-                naming: "image \(name)"
-            )
-            return response.image
-        } catch  where says(error, .notFound) {
-            return nil
-        }
+        return try await ifPresent { try await call(ImagesMethod.get, request, naming: "image \(name)").image }
     }
 
     /// Finds an image record by its normalized name or by the name exactly as given.

@@ -123,23 +123,13 @@ extension ContainerRuntime {
         create.image.target = ContainerdDescriptor(target)
         create.image.labels = [ContentLabels.managed: "true"]
         do {
-            let response: ContainerdImagesCreateImageResponse = try await call(
-                ImagesMethod.create,
-                create,
-                naming: "image \(name)"
-            )
-            return response.image
+            return try await call(ImagesMethod.create, create, naming: "image \(name)").image
         } catch  where says(error, .alreadyExists) {
             if let present = try await imageRecord(name), present.target == create.image.target { return present }
             var update = ContainerdImagesUpdateImageRequest()
             update.image = create.image
             update.updateMask.paths = ["target"]
-            let response: ContainerdImagesUpdateImageResponse = try await call(
-                ImagesMethod.update,
-                update,
-                naming: "image \(name)"
-            )
-            return response.image
+            return try await call(ImagesMethod.update, update, naming: "image \(name)").image
         }
     }
 

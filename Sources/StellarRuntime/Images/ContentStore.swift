@@ -11,41 +11,22 @@ struct ContentStore: Sendable {
     let runtime: ContainerRuntime
     var lease: String?
 
-    /// Options of a call in the namespace and the lease.
-    func options(timeout: Duration? = ContainerRuntime.quickTimeout) -> RPCCallOptions {
-        var options = runtime.options(timeout: timeout)
-        if let lease { options.metadata.add("containerd-lease", lease) }
-        return options
-    }
-
-    func call<Request: Message, Response: Message>(
-        _ method: RPCMethod,
+    /// Makes a unary call under the lease.
+    @discardableResult
+    func call<Request, Response>(
+        _ method: ContainerdMethod<Request, Response>,
         _ request: Request,
-        returning: Response.Type = Response.self,
         timeout: Duration? = ContainerRuntime.quickTimeout,
         naming thing: @autoclosure () -> String
     ) async throws -> Response {
-        do {
-            return try await runtime.client.unary(method, request, options: options(timeout: timeout))
-        } catch {
-            throw runtime.explained(error, about: thing())
-        }
+        try await runtime.call(method, request, timeout: timeout, lease: lease, naming: thing())
     }
 
     /// Returns a blob's size and labels, or nil if it is not in the store.
     func info(_ digest: ContentDigest) async throws -> ContainerdContentInfo? {
         var request = ContainerdContentInfoRequest()
         request.digest = digest.description
-        do {
-            let response: ContainerdContentInfoResponse = try await call(
-                ContentMethod.info,
-                request,
-                naming: "content \(digest)"
-            )
-            return response.info
-        } catch  where says(error, .notFound) {
-            return nil
-        }
+        return try await ifPresent { try await call(ContentMethod.info, request, naming: "content \(digest)").info }
     }
 
     /// Reads a small blob into memory. Returns nil if it is not in the store.
@@ -57,7 +38,7 @@ struct ContentStore: Sendable {
                 ContentMethod.read,
                 request,
                 returning: ContainerdContentReadContentResponse.self,
-                options: options(timeout: ContainerRuntime.slowTimeout)
+                options: runtime.options(timeout: ContainerRuntime.slowTimeout, lease: lease)
             ) { responses in
                 var bytes = Data()
                 for try await response in responses {
@@ -82,12 +63,7 @@ struct ContentStore: Sendable {
         request.info.digest = digest.description
         request.info.labels = labels
         request.updateMask.paths = labels.keys.sorted().map { "labels.\($0)" }
-        _ = try await call(
-            ContentMethod.update,
-            request,
-            returning: ContainerdContentUpdateResponse.self,
-            naming: "labels of content \(digest)"
-        )
+        try await call(ContentMethod.update, request, naming: "labels of content \(digest)")
     }
 
     /// Adds a repository to the sources of content.
@@ -111,12 +87,7 @@ struct ContentStore: Sendable {
         request.id = lease
         request.resource.id = key.description
         request.resource.type = "snapshots/\(snapshotter)"
-        _ = try await call(
-            LeasesMethod.addResource,
-            request,
-            returning: Google_Protobuf_Empty.self,
-            naming: "snapshot \(key)"
-        )
+        try await call(LeasesMethod.addResource, request, naming: "snapshot \(key)")
         return true
     }
 
@@ -133,12 +104,7 @@ struct ContentStore: Sendable {
         request.ref = reference
         for attempt in 1...Self.abortTries {
             do {
-                _ = try await call(
-                    ContentMethod.abort,
-                    request,
-                    returning: Google_Protobuf_Empty.self,
-                    naming: "unfinished content \(reference)"
-                )
+                try await call(ContentMethod.abort, request, naming: "unfinished content \(reference)")
                 return
             } catch  where says(error, .notFound) {
                 return
@@ -160,15 +126,8 @@ struct ContentStore: Sendable {
     func status(_ reference: String) async throws -> ContainerdContentStatus? {
         var request = ContainerdContentStatusRequest()
         request.ref = reference
-        do {
-            let response: ContainerdContentStatusResponse = try await call(
-                ContentMethod.status,
-                request,
-                naming: "unfinished content \(reference)"
-            )
-            return response.status
-        } catch  where says(error, .notFound) {
-            return nil
+        return try await ifPresent {
+            try await call(ContentMethod.status, request, naming: "unfinished content \(reference)").status
         }
     }
 }

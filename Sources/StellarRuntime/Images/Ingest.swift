@@ -113,7 +113,7 @@ struct Ingest: Sendable {
                 ContentMethod.write,
                 sending: ContainerdContentWriteContentRequest.self,
                 returning: ContainerdContentWriteContentResponse.self,
-                options: store.options(timeout: nil)
+                options: store.runtime.options(timeout: nil, lease: store.lease)
             ) { call in
                 try await exchange(call, source, progress, &start)
             }

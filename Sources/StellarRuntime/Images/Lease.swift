@@ -66,20 +66,9 @@ extension ContainerRuntime {
     /// Creates a lease, ignoring cancellation. Otherwise the creation could arrive after the deletion and leak the
     /// lease.
     private func createLease(_ request: ContainerdLeasesCreateRequest, for reference: String) async throws {
-        let outcome: Result<Void, any Error> = await shielded {
-            do {
-                _ = try await self.call(
-                    LeasesMethod.create,
-                    request,
-                    returning: ContainerdLeasesCreateResponse.self,
-                    naming: "lease for image \(reference)"
-                )
-                return .success(())
-            } catch {
-                return .failure(error)
-            }
+        _ = try await shielded {
+            try await self.call(LeasesMethod.create, request, naming: "lease for image \(reference)")
         }
-        try outcome.get()
         try Task.checkCancellation()
     }
 
@@ -88,13 +77,7 @@ extension ContainerRuntime {
         request.id = id
         request.sync = collecting
         do {
-            _ = try await call(
-                LeasesMethod.delete,
-                request,
-                returning: Google_Protobuf_Empty.self,
-                timeout: Self.collectTimeout,
-                naming: "lease \(id)"
-            )
+            try await call(LeasesMethod.delete, request, timeout: Self.collectTimeout, naming: "lease \(id)")
         } catch  where says(error, .notFound) {
         } catch {
             logger.warning("cannot delete a lease; it expires within a day", metadata: ["reason": "\(error)"])
@@ -111,7 +94,7 @@ extension ContainerRuntime {
     package func removeAbandonedLeases() async throws -> [String] {
         var request = ContainerdLeasesListRequest()
         request.filters = ["labels.\"\(ContentLabels.pull)\""]
-        let response: ContainerdLeasesListResponse = try await call(LeasesMethod.list, request, naming: "leases")
+        let response = try await call(LeasesMethod.list, request, naming: "leases")
         let active = activeLeases.withLock { $0 }
         let abandoned = response.leases.map(\.id).filter { !active.contains($0) }
         for id in abandoned { await deleteLease(id, collecting: true) }

@@ -72,16 +72,7 @@ public struct PullProgress: Sendable, Hashable {
     /// The state of the part.
     public var state: State
     /// Bytes fetched so far.
-    public var offset: Int64
+    public var offset: Int64 = 0
     /// The total size in bytes, or 0 if it is not known yet.
-    public var total: Int64
-
-    package init(reference: String, digest: String, kind: Kind, state: State, offset: Int64 = 0, total: Int64 = 0) {
-        self.reference = reference
-        self.digest = digest
-        self.kind = kind
-        self.state = state
-        self.offset = offset
-        self.total = total
-    }
+    public var total: Int64 = 0
 }

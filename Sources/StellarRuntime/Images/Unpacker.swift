@@ -29,7 +29,7 @@ struct Unpacker: Sendable {
         request.snapshotter = snapshotter
         request.key = key.description
         do {
-            let response: ContainerdSnapshotsStatSnapshotResponse = try await store.call(
+            let response = try await store.call(
                 SnapshotsMethod.stat,
                 request,
                 naming: "snapshot \(key) of snapshotter \"\(snapshotter)\""
@@ -94,7 +94,7 @@ struct Unpacker: Sendable {
         prepare.labels = labels
         let mounts: [ContainerdMount]
         do {
-            let response: ContainerdSnapshotsPrepareSnapshotResponse = try await store.call(
+            let response = try await store.call(
                 SnapshotsMethod.prepare,
                 prepare,
                 timeout: ContainerRuntime.slowTimeout,
@@ -120,13 +120,7 @@ struct Unpacker: Sendable {
             commit.name = target.description
             commit.key = key
             commit.labels = labels
-            _ = try await store.call(
-                SnapshotsMethod.commit,
-                commit,
-                returning: Google_Protobuf_Empty.self,
-                timeout: ContainerRuntime.slowTimeout,
-                naming: thing
-            )
+            try await store.call(SnapshotsMethod.commit, commit, timeout: ContainerRuntime.slowTimeout, naming: thing)
             return true
         } catch {
             await shielded { await remove(key) }
@@ -143,13 +137,7 @@ struct Unpacker: Sendable {
         request.mounts = mounts
         // No deadline: a layer of many gigabytes on a slow disk takes long, and a crash of containerd ends the call.
         do {
-            let response: ContainerdDiffApplyResponse = try await store.call(
-                DiffMethod.apply,
-                request,
-                timeout: nil,
-                naming: thing
-            )
-            return response.applied.digest
+            return try await store.call(DiffMethod.apply, request, timeout: nil, naming: thing).applied.digest
         } catch let error as StellarError where error.code == .unknown {
             // containerd passes on the errors of Go's archive/tar only as text.
             // why: containerd's text
@@ -165,12 +153,7 @@ struct Unpacker: Sendable {
         request.snapshotter = snapshotter
         request.key = key
         do {
-            _ = try await store.call(
-                SnapshotsMethod.remove,
-                request,
-                returning: Google_Protobuf_Empty.self,
-                naming: "snapshot \(key)"
-            )
+            try await store.call(SnapshotsMethod.remove, request, naming: "snapshot \(key)")
         } catch  where says(error, .notFound) {
         } catch {
             store.runtime.logger.warning(

@@ -6,11 +6,6 @@ package struct AuthChallenge: Sendable, Hashable {
     /// The parameters, with lowercased names.
     package var parameters: [String: String] = [:]
 
-    package init(scheme: String, parameters: [String: String] = [:]) {
-        self.scheme = scheme
-        self.parameters = parameters
-    }
-
     /// Parses the challenges in a header value, stopping at the first malformed one.
     package static func parse(_ header: String) -> [AuthChallenge] {
         var scanner = Scanner(bytes: Array(header.utf8))

@@ -22,11 +22,6 @@ package struct CredentialHelper: Sendable, Hashable {
     /// The configuration file that names it, for messages.
     package let file: String
 
-    package init(name: String, file: String) {
-        self.name = name
-        self.file = file
-    }
-
     package var program: String { "docker-credential-\(name)" }
 
     /// A helper failure, with a message that names the helper.

@@ -206,19 +206,12 @@ package struct HostsFile: Sendable, Hashable {
                 case .string(let file):
                     clients.append(ClientCertificate(certificate: path(file), key: nil))
                 case .array(let pair):
-                    guard case .string(let certificate)? = pair.first, pair.count <= 2 else {
+                    let files = pair.compactMap { if case .string(let file) = $0 { file } else { nil } }
+                    guard files.count == pair.count, (1...2).contains(files.count) else {
                         throw failure(entry.line, "an array in 'client' must be [certificate, key]")
                     }
-                    guard pair.count == 2 else {
-                        clients.append(ClientCertificate(certificate: path(certificate), key: nil))
-                        continue
-                    }
-                    guard case .string(let key) = pair[1] else {
-                        throw failure(entry.line, "an array in 'client' must be [certificate, key]")
-                    }
-                    clients.append(
-                        ClientCertificate(certificate: path(certificate), key: key.isEmpty ? nil : path(key))
-                    )
+                    let key = files.dropFirst().first { !$0.isEmpty }
+                    clients.append(ClientCertificate(certificate: path(files[0]), key: key.map(path)))
                 default:
                     throw failure(entry.line, "'client' must contain file names, not \(value.kind)")
                 }

@@ -52,6 +52,4 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
         case .interrupted: .aborted
         }
     }
-
-    package static func == (error: ImageError, kind: Kind) -> Bool { error.kind == kind }
 }

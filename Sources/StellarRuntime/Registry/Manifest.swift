@@ -7,7 +7,6 @@ package struct Descriptor: Sendable, Hashable, Codable {
     package var mediaType: String
     package var digest: ContentDigest
     package var size: Int64
-    package var annotations: [String: String]?
     package var platform: Platform?
 
     package init(mediaType: String, digest: ContentDigest, size: Int64, platform: Platform? = nil) {

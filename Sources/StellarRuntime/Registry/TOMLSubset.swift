@@ -80,7 +80,7 @@ package struct TOMLSubset: Sendable, Hashable {
         mutating func skipBlank(lines: Bool) {
             while let character = current {
                 if character == "#" {
-                    while let next = current, !next.isNewline { _ = next; advance() }
+                    while current?.isNewline == false { advance() }
                 } else if character == " " || character == "\t" || (lines && character.isNewline) {
                     advance()
                 } else {
@@ -120,7 +120,8 @@ package struct TOMLSubset: Sendable, Hashable {
                     }
                     tables.append(Table(path: path, line: start))
                 } else {
-                    let entry = try entry()
+                    let entry = try pair(depth: 0)
+                    try endOfLine()
                     let table = tables.count - 1
                     guard !tables[table].entries.contains(where: { $0.key == entry.key }) else {
                         throw Failure(line: entry.line, message: "'\(entry.key)' is set twice")
@@ -128,13 +129,6 @@ package struct TOMLSubset: Sendable, Hashable {
                     tables[table].entries.append(entry)
                 }
             }
-        }
-
-        mutating func entry() throws(Failure) -> Entry {
-            let start = line
-            let entry = try pair(depth: 0)
-            try endOfLine()
-            return Entry(key: entry.key, value: entry.value, line: start)
         }
 
         private mutating func pair(depth: Int) throws(Failure) -> Entry {

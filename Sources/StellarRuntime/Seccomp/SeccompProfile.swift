@@ -13,7 +13,6 @@ package struct SeccompProfile: Codable, Hashable, Sendable {
     /// How an argument is compared.
     package enum Comparison: String, Codable, Sendable {
         case equal = "SCMP_CMP_EQ"
-        case notEqual = "SCMP_CMP_NE"
         /// `argument & value == valueTwo`.
         case maskedEqual = "SCMP_CMP_MASKED_EQ"
     }

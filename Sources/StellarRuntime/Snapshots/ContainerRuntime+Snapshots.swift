@@ -62,7 +62,7 @@ extension ContainerRuntime {
     }
 
     private func prepare(_ request: ContainerdSnapshotsPrepareSnapshotRequest) async throws -> [ContainerdMount] {
-        let response: ContainerdSnapshotsPrepareSnapshotResponse = try await call(
+        let response = try await call(
             SnapshotsMethod.prepare,
             request,
             timeout: Self.slowTimeout,
@@ -75,12 +75,7 @@ extension ContainerRuntime {
         var request = ContainerdSnapshotsStatSnapshotRequest()
         request.snapshotter = snapshotter
         request.key = id
-        let response: ContainerdSnapshotsStatSnapshotResponse = try await call(
-            SnapshotsMethod.stat,
-            request,
-            naming: "snapshot \"\(id)\""
-        )
-        return response.info.parent
+        return try await call(SnapshotsMethod.stat, request, naming: "snapshot \"\(id)\"").info.parent
     }
 
     /// The mounts of a container's root file system.
@@ -88,12 +83,7 @@ extension ContainerRuntime {
         var request = ContainerdSnapshotsMountsRequest()
         request.snapshotter = snapshotter
         request.key = key
-        let response: ContainerdSnapshotsMountsResponse = try await call(
-            SnapshotsMethod.mounts,
-            request,
-            naming: "snapshot \"\(key)\""
-        )
-        return response.mounts
+        return try await call(SnapshotsMethod.mounts, request, naming: "snapshot \"\(key)\"").mounts
     }
 
     /// Measures a container's writable layer.
@@ -101,7 +91,7 @@ extension ContainerRuntime {
         var request = ContainerdSnapshotsUsageRequest()
         request.snapshotter = snapshot.snapshotter
         request.key = snapshot.key
-        let response: ContainerdSnapshotsUsageResponse = try await call(
+        let response = try await call(
             SnapshotsMethod.usage,
             request,
             timeout: Self.slowTimeout,
@@ -116,12 +106,7 @@ extension ContainerRuntime {
         request.snapshotter = snapshotter
         request.key = key
         do {
-            let _: Google_Protobuf_Empty = try await call(
-                SnapshotsMethod.remove,
-                request,
-                timeout: Self.slowTimeout,
-                naming: "snapshot \"\(key)\""
-            )
+            try await call(SnapshotsMethod.remove, request, timeout: Self.slowTimeout, naming: "snapshot \"\(key)\"")
         } catch  where says(error, .notFound) || says(error, .invalidArgument) {
             logger.trace("no snapshot to remove", metadata: ["key": "\(key)", "snapshotter": "\(snapshotter)"])
         }
@@ -167,7 +152,6 @@ extension ContainerRuntime {
     func plugins(filter: String) async throws -> [ContainerdIntrospectionPlugin] {
         var request = ContainerdIntrospectionPluginsRequest()
         request.filters = [filter]
-        let response: ContainerdIntrospectionPluginsResponse = try await call(.plugins, request, naming: "plugins")
-        return response.plugins
+        return try await call(IntrospectionMethod.plugins, request, naming: "plugins").plugins
     }
 }

@@ -21,11 +21,7 @@ extension LayeredRoot {
         case .folder(let merged):
             guard let original = merged.first, original != directory else { break }
             try Disk.makeDirectory(directory)
-            do throws(StellarError) {
-                try copyAttributes(of: original, to: directory)
-            } catch {
-                throw StellarError(error.code, error.description)
-            }
+            try copyAttributes(of: original, to: directory)
         }
         let file = "\(directory)/hosts"
         try Disk.replace(file, with: "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n")

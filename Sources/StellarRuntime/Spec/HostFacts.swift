@@ -15,40 +15,18 @@ package struct HostFacts: Sendable, Hashable {
     /// because the daemon drops most capabilities and containerd starts the containers.
     package var capabilities: Set<String>
     /// This process's hard limit of open files, which a container can exceed only with CAP_SYS_RESOURCE (getrlimit(2)).
-    package var openFiles: UInt64
+    package var openFiles: UInt64 = 1 << 20
     /// This process's `oom_score_adj`. Without CAP_SYS_RESOURCE a container cannot have a lower one (proc(5)).
-    package var outOfMemoryScore: Int
+    package var outOfMemoryScore = 0
     /// The kernel can change mounts with all mounts below them: mount_setattr(2), since Linux 5.12.
-    package var setsMountsRecursively: Bool
+    package var setsMountsRecursively = true
     /// Whether ``AppArmorProfile`` is loaded.
-    package var hasAppArmor: Bool
+    package var hasAppArmor = false
     /// The bytes that all containers may use together; 0 if unknown.
-    package var containerMemory: UInt64
+    package var containerMemory: UInt64 = 0
 
     /// Whether a container's limits can exceed this process's (getrlimit(2), proc(5)).
     var mayRaiseLimits: Bool { capabilities.contains("CAP_SYS_RESOURCE") }
-
-    package init(
-        unifiedCgroups: Bool,
-        limitsSwap: Bool,
-        controllers: Set<String>,
-        capabilities: Set<String>,
-        openFiles: UInt64 = 1 << 20,
-        outOfMemoryScore: Int = 0,
-        setsMountsRecursively: Bool = true,
-        hasAppArmor: Bool = false,
-        containerMemory: UInt64 = 0
-    ) {
-        self.containerMemory = containerMemory
-        self.hasAppArmor = hasAppArmor
-        self.setsMountsRecursively = setsMountsRecursively
-        self.openFiles = openFiles
-        self.outOfMemoryScore = outOfMemoryScore
-        self.unifiedCgroups = unifiedCgroups
-        self.limitsSwap = limitsSwap
-        self.controllers = controllers
-        self.capabilities = capabilities
-    }
 
     /// Reads this host's properties.
     ///

@@ -14,7 +14,7 @@ extension OCISpecification {
     ///
     /// - Throws: `StellarError` if neither the image nor the service has a command, or if the service needs something
     ///   that the node lacks.
-    package static func make(_ input: SpecInput) throws(StellarError) -> OCISpecification {
+    static func make(_ input: SpecInput) throws(StellarError) -> OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(
             service,

@@ -3,11 +3,8 @@ import FoundationEssentials
 /// The specification of a container for runc: the part of the OCI runtime specification (1.0.2) that Stellar uses.
 ///
 /// Member names are the specification's JSON names. containerd stores it with the container as an `Any` whose type URL
-/// is ``typeURL``.
+/// is ``ContainerInfo/specificationTypeURL``.
 package struct OCISpecification: Codable, Hashable, Sendable {
-    /// The type URL of the stored specification.
-    package static let typeURL = "types.containerd.io/opencontainers/runtime-spec/1/Spec"
-
     /// The annotation with the container's id: identifies Stellar's bundles, also those that containerd does not know
     /// any more.
     package static let containerAnnotation = "stellar.io/container"

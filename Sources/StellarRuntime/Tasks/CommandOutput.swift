@@ -55,10 +55,7 @@ final class CommandOutput: Sendable {
     }
 
     private func closeWriter() {
-        writer.withLock { writer in
-            if let writer { Glibc.close(writer) }
-            writer = nil
-        }
+        if let descriptor = writer.withLock({ $0.take() }) { Glibc.close(descriptor) }
     }
 }
 

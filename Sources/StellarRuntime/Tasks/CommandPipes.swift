@@ -56,10 +56,7 @@ package final class CommandOutputReader: Sendable {
 
     /// Call this once the shim has opened its end.
     package func started() {
-        writer.withLock { writer in
-            if let writer { Glibc.close(writer) }
-            writer = nil
-        }
+        if let descriptor = writer.withLock({ $0.take() }) { Glibc.close(descriptor) }
     }
 
     /// The next bytes; nil at the end.
@@ -117,9 +114,6 @@ package final class CommandInput: Sendable {
 
     package func close() {
         end()
-        reader.withLock { reader in
-            if let reader { Glibc.close(reader) }
-            reader = nil
-        }
+        if let descriptor = reader.withLock({ $0.take() }) { Glibc.close(descriptor) }
     }
 }

@@ -72,7 +72,7 @@ public struct RunningCommand: Sendable {
         input?.end()
         var request = ContainerdTasksCloseIORequest()
         (request.containerID, request.execID, request.stdin) = (container, name, true)
-        let _: Google_Protobuf_Empty? = try await ifPresent {
+        _ = try await ifPresent {
             try await runtime.call(TasksMethod.closeIO, request, naming: "container \"\(container)\"")
         }
     }
@@ -83,7 +83,7 @@ public struct RunningCommand: Sendable {
         (request.containerID, request.execID, request.width, request.height) = (
             container, name, size.columns, size.rows
         )
-        let _: Google_Protobuf_Empty? = try await ifPresent {
+        _ = try await ifPresent {
             try await runtime.call(TasksMethod.resizePty, request, naming: "container \"\(container)\"")
         }
     }
@@ -94,7 +94,7 @@ public struct RunningCommand: Sendable {
         (request.containerID, request.execID, request.signal) = (
             container, name, try ContainerRuntime.checked(signal: number)
         )
-        let _: Google_Protobuf_Empty? = try await ifPresent {
+        _ = try await ifPresent {
             try await runtime.call(TasksMethod.kill, request, naming: "container \"\(container)\"")
         }
     }
@@ -189,11 +189,7 @@ extension ContainerRuntime {
     private func killOrphanedCommands(in id: String) async throws {
         var request = ContainerdTasksListPidsRequest()
         request.containerID = id
-        let found: ContainerdTasksListPidsResponse = try await call(
-            TasksMethod.listPids,
-            request,
-            naming: "container \"\(id)\""
-        )
+        let found = try await call(TasksMethod.listPids, request, naming: "container \"\(id)\"")
         for process in found.processes {
             guard let name = Self.command(of: process), CommandName.isLeft(name) else { continue }
             try await endCommand(name, in: id, pid: process.pid)

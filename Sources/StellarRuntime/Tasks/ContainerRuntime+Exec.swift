@@ -11,11 +11,6 @@ package struct CommandResult: Sendable, Hashable {
     package var status: UInt32?
     /// The last 4 KiB of the command's output.
     package var output: String
-
-    package init(status: UInt32?, output: String) {
-        self.status = status
-        self.output = output
-    }
 }
 
 extension ContainerRuntime {
@@ -106,7 +101,7 @@ extension ContainerRuntime {
     }
 
     func exec(_ request: ContainerdTasksExecProcessRequest) async throws {
-        let _: Google_Protobuf_Empty = try await call(
+        try await call(
             TasksMethod.exec,
             request,
             timeout: Self.slowTimeout,
@@ -117,7 +112,7 @@ extension ContainerRuntime {
     func startCommand(_ name: String, in id: String) async throws -> UInt32 {
         var request = ContainerdTasksStartRequest()
         (request.containerID, request.execID) = (id, name)
-        let response: ContainerdTasksStartResponse = try await holdingCommands(in: id) {
+        let response = try await holdingCommands(in: id) {
             try await call(TasksMethod.start, request, timeout: Self.slowTimeout, naming: "container \"\(id)\"")
         }
         return response.pid
@@ -128,12 +123,7 @@ extension ContainerRuntime {
         var request = ContainerdTasksWaitRequest()
         (request.containerID, request.execID) = (id, name)
         do {
-            let response: ContainerdTasksWaitResponse = try await call(
-                TasksMethod.wait,
-                request,
-                timeout: timeout,
-                naming: "container \"\(id)\""
-            )
+            let response = try await call(TasksMethod.wait, request, timeout: timeout, naming: "container \"\(id)\"")
             return response.exitStatus
         } catch  where says(error, .deadlineExceeded) {
             return nil
@@ -147,15 +137,13 @@ extension ContainerRuntime {
         if !hasEnded {
             var request = ContainerdTasksKillRequest()
             (request.containerID, request.execID, request.signal) = (id, name, UInt32(SIGKILL))
-            let _: Google_Protobuf_Empty? = try? await call(TasksMethod.kill, request, naming: "container \"\(id)\"")
+            _ = try? await call(TasksMethod.kill, request, naming: "container \"\(id)\"")
             _ = try? await waitForCommand(name, in: id, timeout: Self.quickTimeout)
         }
         if let pid { killSession(Int32(bitPattern: pid), of: id) }
         var request = ContainerdTasksDeleteProcessRequest()
         (request.containerID, request.execID) = (id, name)
-        let _: ContainerdTasksDeleteResponse? = try await ifPresent {
-            try await call(TasksMethod.deleteProcess, request, naming: "container \"\(id)\"")
-        }
+        _ = try await ifPresent { try await call(TasksMethod.deleteProcess, request, naming: "container \"\(id)\"") }
     }
 
     /// Kills a command's background processes. They share the session that runc creates for each command (setsid(2)).

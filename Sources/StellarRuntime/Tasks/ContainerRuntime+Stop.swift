@@ -87,12 +87,7 @@ extension ContainerRuntime {
         request.signal = try Self.checked(signal: signal)
         request.all = all
         do {
-            let _: Google_Protobuf_Empty = try await call(
-                TasksMethod.kill,
-                request,
-                timeout: Self.slowTimeout,
-                naming: "container \"\(id)\""
-            )
+            try await call(TasksMethod.kill, request, timeout: Self.slowTimeout, naming: "container \"\(id)\"")
         } catch  where says(error, .notFound) {
             logger.trace("no process to signal", metadata: ["id": "\(id)"])
         }
@@ -109,7 +104,7 @@ extension ContainerRuntime {
         var request = ContainerdTasksResumeTaskRequest()
         request.containerID = id
         do {
-            let _: Google_Protobuf_Empty = try await call(TasksMethod.resume, request, naming: "container \"\(id)\"")
+            try await call(TasksMethod.resume, request, naming: "container \"\(id)\"")
         } catch  where says(error, .notFound) {
             logger.trace("no process to resume", metadata: ["id": "\(id)"])
         }
@@ -139,7 +134,7 @@ extension ContainerRuntime {
         var failures = 0
         while true {
             do {
-                let response: ContainerdTasksWaitResponse = try await call(
+                let response = try await call(
                     TasksMethod.wait,
                     request,
                     timeout: deadline.map { max(clock.now.duration(to: $0), .milliseconds(1)) },
@@ -174,7 +169,7 @@ extension ContainerRuntime {
         var failures = 0
         while true {
             do {
-                let response: ContainerdTasksDeleteResponse = try await call(
+                let response = try await call(
                     TasksMethod.delete,
                     request,
                     timeout: Self.slowTimeout,

@@ -11,7 +11,7 @@ extension ContainerRuntime {
     func taskProcess(_ id: String) async throws -> ContainerdTaskProcess? {
         var request = ContainerdTasksGetRequest()
         request.containerID = id
-        let response: ContainerdTasksGetResponse? = try await ifPresent {
+        let response = try await ifPresent {
             try await call(TasksMethod.get, request, naming: "task of \"\(id)\"")
         }
         return response?.process
@@ -19,11 +19,7 @@ extension ContainerRuntime {
 
     /// Every task of the namespace, by container.
     func taskProcesses() async throws -> [String: ContainerdTaskProcess] {
-        let response: ContainerdTasksListTasksResponse = try await call(
-            TasksMethod.list,
-            ContainerdTasksListTasksRequest(),
-            naming: "tasks"
-        )
+        let response = try await call(TasksMethod.list, .init(), naming: "tasks")
         // Not every containerd sets `container_id`; the id of a task's first process is the container's.
         return Dictionary(
             response.tasks.map { ($0.containerID.isEmpty ? $0.id : $0.containerID, $0) },
@@ -116,7 +112,7 @@ extension ContainerRuntime {
     }
 
     func requestTask(_ request: ContainerdTasksCreateTaskRequest) async throws -> UInt32 {
-        let response: ContainerdTasksCreateTaskResponse = try await call(
+        let response = try await call(
             TasksMethod.create,
             request,
             timeout: Self.slowTimeout,
@@ -133,12 +129,7 @@ extension ContainerRuntime {
         var request = ContainerdTasksStartRequest()
         request.containerID = id
         do {
-            let _: ContainerdTasksStartResponse = try await call(
-                TasksMethod.start,
-                request,
-                timeout: Self.slowTimeout,
-                naming: "container \"\(id)\""
-            )
+            try await call(TasksMethod.start, request, timeout: Self.slowTimeout, naming: "container \"\(id)\"")
         } catch {
             // The task may have been started before a crash.
             let status = try? await taskProcess(id)?.status

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import SwiftProtobuf
 import Synchronization
@@ -13,23 +14,23 @@ struct EventMailboxTests {
     }
 
     @Test func keepsTheOrder() async {
-        let mailbox = EventMailbox()
-        for number in 0..<3 { mailbox.put(event(number)) }
+        let mailbox = EventMailbox(EventBacklog())
+        for number in 0..<3 { mailbox.push(event(number)) }
         for number in 0..<3 { await expectEqual(mailbox.next()?.id, "\(number)") }
-        mailbox.close()
+        mailbox.finish()
         await expectNil(mailbox.next())
     }
 
     @Test func aSlowReaderGetsAResynchronize() async {
-        let mailbox = EventMailbox()
-        for number in 0...EventMailbox.limit { mailbox.put(event(number)) }
-        mailbox.put(event(7))
+        let mailbox = EventMailbox(EventBacklog())
+        for number in 0...EventBacklog.limit { mailbox.push(event(number)) }
+        mailbox.push(event(7))
         await expectEqual(mailbox.next()?.kind, .resynchronize)
         await expectEqual(mailbox.next()?.id, "7")
     }
 
     @Test func cancellationEndsTheWait() async {
-        let mailbox = EventMailbox()
+        let mailbox = EventMailbox(EventBacklog())
         let reader = Task { await mailbox.next() }
         reader.cancel()
         await expectNil(reader.value)

@@ -1,9 +1,10 @@
 import FoundationEssentials
 import Glibc
-import StellarRuntime
 import StellarSystem
 import StellarTestKit
 import Testing
+
+@testable import StellarRuntime
 
 /// Real helper programs: working ones, and ones that fail, hang or print garbage.
 @Suite(.timeLimit(.minutes(10)))

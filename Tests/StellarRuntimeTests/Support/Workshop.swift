@@ -1,9 +1,10 @@
 import FoundationEssentials
 import Logging
 import StellarCore
-import StellarRuntime
 import StellarTestKit
 import SwiftProtobuf
+
+@testable import StellarRuntime
 
 /// A containerd with a busybox image, and a runtime that uses it.
 struct Workshop {
@@ -103,7 +104,7 @@ struct Workshop {
     func deleteRecord(_ id: String) async throws {
         var request = ContainerdContainersDeleteContainerRequest()
         request.id = id
-        let _: Google_Protobuf_Empty = try await runtime.call(ContainersMethod.delete, request, naming: id)
+        try await runtime.call(ContainersMethod.delete, request, naming: id)
     }
 
     func log(_ id: String) -> String { "\(folder)/logs/\(id)/log" }
@@ -126,5 +127,14 @@ struct Workshop {
         let result = (status?.code ?? deleted?.code, output(id))
         try await runtime.delete(id)
         return result
+    }
+}
+
+extension ContainerRuntime {
+    /// Returns the containers that have a `stellar.io/` label, and the snapshots that Stellar created.
+    func owned() async throws -> (containers: [ContainerInfo], snapshots: [OwnedSnapshot]) {
+        async let snapshots = ownedSnapshots()
+        let containers = try await containers().filter { Self.isOurs($0.labels) }
+        return (containers, try await snapshots)
     }
 }

@@ -1,8 +1,9 @@
 import Glibc
 import StellarCore
-import StellarRuntime
 import StellarTestKit
 import Testing
+
+@testable import StellarRuntime
 
 /// Tests exec in a running container, on a real containerd and runc.
 @Suite(.requires(.root, .containerd, .busybox), .serialized, .timeLimit(.minutes(10)))
