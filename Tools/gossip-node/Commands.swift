@@ -79,10 +79,7 @@ struct Commands {
     private func counters(_ counters: GossipNodeCounters) -> [String] {
         let machine = counters.machine
         var lines = [
-            "datagramsReceived \(counters.datagramsReceived)", "datagramsSent \(counters.datagramsSent)",
-            "bytesReceived \(counters.bytesReceived)", "bytesSent \(counters.bytesSent)",
-            "streamsAccepted \(counters.streamsAccepted)", "streamsOpened \(counters.streamsOpened)",
-            "streamsFailed \(counters.streamsFailed)", "probes \(machine.probes)",
+            "probes \(machine.probes)",
             "failedProbes \(machine.failedProbes)",
             "refutations \(machine.refutations)", "conflicts \(machine.conflicts)", "sleeps \(machine.sleeps)",
             "staleClaims \(machine.staleClaims)", "unsoundClaims \(machine.unsoundClaims)",

@@ -15,7 +15,6 @@ extension GossipLoop {
                     endpoint: node.endpoint,
                     metadata: node.metadata,
                     state: node.state == .left ? .left : .dead,
-                    incarnation: node.incarnation,
                     isSelf: false,
                     stateAge: now - node.since,
                     lastSeen: now - node.lastSeen
@@ -31,7 +30,6 @@ extension GossipLoop {
             endpoint: member.endpoint,
             metadata: member.metadata,
             state: member.state,
-            incarnation: member.incarnation,
             isSelf: member.name == configuration.name,
             stateAge: now - member.since,
             lastSeen: member.state == .alive ? .zero : now - member.lastSeen,
@@ -67,29 +65,6 @@ extension GossipLoop {
         machine?.members.compactMap { member in
             member.roundTrip.map { RoundTripStatus(name: member.name, roundTrip: $0) }
         } ?? []
-    }
-
-    func allCounters() -> GossipNodeCounters {
-        var all = counters
-        if let machine {
-            all.machine = machine.counters
-            all.newsDropped = machine.droppedNews
-        }
-        return all
-    }
-
-    func health() -> GossipHealth {
-        let states = members().map(\.state)
-        func count(_ state: NodeState) -> Int { states.count { $0 == state } }
-        return GossipHealth(
-            awareness: machine?.awarenessScore ?? 0,
-            awarenessMaximum: configuration.timing.awarenessMaximum - 1,
-            alive: count(.alive),
-            suspected: count(.suspect),
-            dead: count(.dead),
-            left: count(.left),
-            problem: problem
-        )
     }
 
     func send(_ message: [UInt8], to name: String, reliably: Bool) -> EventLoopFuture<Void> {
@@ -143,17 +118,4 @@ extension GossipLoop {
         }
         rejoin.forget(name)
     }
-}
-
-extension GossipHealth {
-    /// The health reported after the event loop has shut down.
-    static let ended = GossipHealth(
-        awareness: 0,
-        awarenessMaximum: 0,
-        alive: 0,
-        suspected: 0,
-        dead: 0,
-        left: 0,
-        problem: "the node is not running"
-    )
 }

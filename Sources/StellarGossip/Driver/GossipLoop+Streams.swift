@@ -69,7 +69,6 @@ extension GossipLoop {
             done.fail(error)
             return done.futureResult
         }
-        counters.streamsOpened += 1
         let timeout = TimeAmount(max(limit, .zero))
         let connection = ClientBootstrap(group: eventLoop)
             .connectTimeout(timeout)
@@ -86,10 +85,7 @@ extension GossipLoop {
             done.fail(StreamFailure.timedOut)
             connection.whenSuccess { $0.close(promise: nil) }
         }
-        done.futureResult.assumeIsolated().whenComplete { [self] result in
-            deadline.cancel()
-            if case .failure = result { counters.streamsFailed += 1 }
-        }
+        done.futureResult.whenComplete { _ in deadline.cancel() }
         return done.futureResult
     }
 

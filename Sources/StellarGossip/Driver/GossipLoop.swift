@@ -34,7 +34,7 @@ final class GossipLoop {
     var machine: MembershipMachine?
     var rejoin: Rejoin
     var random = SystemRandomNumberGenerator()
-    var counters = GossipNodeCounters()
+    var drops: [DropReason: Int] = [:]
     var conflicts: [String: Conflict] = [:]
     /// Why the sockets are not bound.
     var problem: String?
@@ -228,8 +228,6 @@ final class GossipLoop {
     // MARK: Datagrams
 
     func received(_ bytes: [UInt8], from source: GossipEndpoint) {
-        counters.datagramsReceived += 1
-        counters.bytesReceived += bytes.count
         guard machine != nil else { return }
         let decoded = codec.decode(bytes[...])
         for error in decoded.errors { dropped(DropReason(error), from: source) }
@@ -273,8 +271,6 @@ final class GossipLoop {
             dropped(.sendFailed, from: endpoint, detail: reason)
             return false
         }
-        counters.datagramsSent += 1
-        counters.bytesSent += bytes.count
         return true
     }
 
@@ -291,7 +287,6 @@ final class GossipLoop {
         }
         if isMember { streamTable.markMember(id) }
         inboundStreams[id] = (channel, peer)
-        counters.streamsAccepted += 1
         return true
     }
 
@@ -321,7 +316,7 @@ final class GossipLoop {
     // MARK: Log
 
     func dropped(_ reason: DropReason, from peer: GossipEndpoint, detail: String? = nil) {
-        counters.drops[reason, default: 0] += 1
+        drops[reason, default: 0] += 1
         guard dropLog.shouldLog(reason, from: peer.address, now: GossipClock.now) else { return }
         logger.warning(
             "dropped",

@@ -249,9 +249,15 @@ public final class GossipNode: ServiceLifecycle.Service {
     /// Returns the round-trip times of the nodes that acknowledged at least one ping, sorted by name.
     package func roundTrips() async -> [RoundTripStatus] { await onLoop { $0.roundTrips() } ?? [] }
 
-    package func counters() async -> GossipNodeCounters { await onLoop { $0.allCounters() } ?? GossipNodeCounters() }
+    package func counters() async -> GossipNodeCounters {
+        await onLoop { GossipNodeCounters(machine: $0.machine?.counters ?? .init(), drops: $0.drops) } ?? .init()
+    }
 
-    package func health() async -> GossipHealth { await onLoop { $0.health() } ?? GossipHealth.ended }
+    /// Why the sockets are not bound; nil if they are.
+    package func problem() async -> String? {
+        guard let problem = await onLoop({ $0.problem }) else { return "the node is not running" }
+        return problem
+    }
 
     // MARK: Requests
 

@@ -54,7 +54,7 @@ public struct GossipNodeConfiguration: Sendable {
     ///
     /// - Throws: `StellarError` with code `invalidArgument`.
     func checked() throws -> [PeerAddress] {
-        guard WireLimits.isSound(name: name) else {
+        guard NodeName.isValid(name) else {
             throw StellarError(
                 .invalidArgument,
                 "invalid node name \(String(reflecting: name)): it must have 1 to \(WireLimits.name) bytes "
@@ -89,12 +89,5 @@ public struct GossipNodeConfiguration: Sendable {
             .invalidArgument,
             "the node's metadata has \(count) bytes; at most \(WireLimits.metadata) are allowed"
         )
-    }
-}
-
-extension WireLimits {
-    /// Returns whether `name` is a valid node name, which is safe to display, log and compare.
-    static func isSound(name: String) -> Bool {
-        NodeName.isValid(name)
     }
 }

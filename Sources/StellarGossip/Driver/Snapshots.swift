@@ -12,7 +12,6 @@ public struct MemberStatus: Sendable, Hashable {
     public var metadata: [UInt8]
     /// Whether the member is alive, as far as this node knows.
     public var state: NodeState
-    package var incarnation: UInt32
     /// Whether this member is the local node.
     public var isSelf: Bool
     /// The time since the member entered its current state.
@@ -71,34 +70,8 @@ package struct RoundTripStatus: Sendable, Hashable {
     package var roundTrip: RoundTrip
 }
 
-/// The health of this node.
-package struct GossipHealth: Sendable, Hashable {
-    /// The local health score (Lifeguard section IV.A). Zero is healthy; each point lengthens this node's probes by one
-    /// probe interval.
-    package var awareness: Int
-    /// The maximum value of ``awareness``.
-    package var awarenessMaximum: Int
-    package var alive: Int
-    package var suspected: Int
-    package var dead: Int
-    package var left: Int
-    /// Why the sockets are not bound; nil when they are.
-    package var problem: String?
-}
-
-/// Cumulative traffic and drop counters for a node.
+/// Cumulative event and drop counters for a node.
 package struct GossipNodeCounters: Sendable, Hashable {
     package var machine = GossipCounters()
     package var drops: [DropReason: Int] = [:]
-    package var datagramsReceived = 0
-    package var datagramsSent = 0
-    package var bytesReceived = 0
-    package var bytesSent = 0
-    /// Streams that peers opened.
-    package var streamsAccepted = 0
-    /// Streams that this node opened.
-    package var streamsOpened = 0
-    package var streamsFailed = 0
-    /// Membership updates dropped because the broadcast queue was full.
-    package var newsDropped = 0
 }

@@ -1,6 +1,4 @@
-#if canImport(Glibc)
 import Glibc
-#endif
 
 /// The formulas that scale the protocol with the cluster size `n`. They match memberlist's `util.go`.
 package enum Formulas {

@@ -86,11 +86,6 @@ public struct GossipTiming: Sendable, Hashable {
     /// The maximum size of the user broadcast queue, in bytes. At three datagrams every 200 ms, a full queue takes
     /// several seconds to drain. Applications should fetch a larger backlog directly from a peer.
     package var userQueueBytes = 32 << 10
-    /// The time after a node's death before another address may claim its name.
-    ///
-    /// The default is zero, because nodes often return with a new IP address. If nil, names are never reclaimed, as in
-    /// memberlist.
-    package var reclaimAfter: Duration? = .zero
 
     /// Settings for nodes on a single host: a probe every second, with a timeout of 200 ms.
     public static let local = GossipTiming(

@@ -162,7 +162,6 @@ extension MembershipMachine {
         guard member.state == .alive else { return }
         if claim.node == name { return refute(claim.incarnation) }
         let suspicion = Suspicion(
-            incarnation: claim.incarnation,
             from: claim.from,
             start: now,
             nodes: presentCount,

@@ -16,23 +16,11 @@ extension MembershipMachine {
     }
 
     mutating func moved(_ slot: Int, _ claim: Alive, now: GossipTime) {
-        let holder = self[slot]
-        if !holder.isPresent {
-            let isFree =
-                holder.state == .left
-                || configuration.reclaimAfter.map { now - holder.since >= $0 } ?? false
-            // Do not compare incarnations: a restarted node counts from 1 again.
-            if isFree {
-                // Cancel any earlier contest, which would otherwise restore its older claim.
-                contested[slot] = nil
-                accept(claim, slot, now: now)
-            } else {
-                conflict(holder, claim)
-            }
-            return
-        }
-        guard configuration.reclaimAfter != nil else { return conflict(holder, claim) }
-        contest(slot, claim, now: now)
+        guard !self[slot].isPresent else { return contest(slot, claim, now: now) }
+        // Cancel any earlier contest, which would otherwise restore its older claim.
+        contested[slot] = nil
+        // Do not compare incarnations: a restarted node counts from 1 again.
+        accept(claim, slot, now: now)
     }
 
     /// Pings both addresses. If this node is the holder itself, it counts as having answered.

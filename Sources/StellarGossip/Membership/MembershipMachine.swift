@@ -164,9 +164,6 @@ package struct MembershipMachine: Sendable {
     /// The local health score, from 0 (healthy) to one less than ``GossipTiming/awarenessMaximum``.
     package var awarenessScore: Int { awareness.score }
 
-    /// The number of membership updates dropped because the queue was full.
-    package var droppedNews: Int { queue.dropped }
-
     /// Removes and returns the effects, in order.
     package mutating func takeEffects() -> [GossipEffect] {
         defer { effects.removeAll(keepingCapacity: true) }

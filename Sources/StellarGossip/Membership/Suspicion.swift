@@ -3,7 +3,6 @@ import StellarInvariants
 /// The timer within which a suspected node must refute. Each independent confirmation shortens it (Lifeguard section
 /// IV.B).
 struct Suspicion: Sendable, Hashable {
-    let incarnation: UInt32
     private(set) var start: GossipTime
     /// Confirmations that bring it down to the minimum. 0 if the cluster has too few nodes to confirm it.
     let expected: Int
@@ -12,14 +11,7 @@ struct Suspicion: Sendable, Hashable {
     /// The names of the nodes that suspect it: the first one, and at most ``expected`` more.
     private(set) var accusers: [String]
 
-    init(
-        incarnation: UInt32,
-        from: String,
-        start: GossipTime,
-        nodes: Int,
-        configuration: GossipTiming,
-        delay: Duration = .zero
-    ) {
+    init(from: String, start: GossipTime, nodes: Int, configuration: GossipTiming, delay: Duration) {
         let wanted = configuration.suspicionMultiplier - 2
         expected = nodes - 2 < wanted ? 0 : max(wanted, 0)
         minimum = Formulas.suspicionTimeout(
@@ -29,7 +21,6 @@ struct Suspicion: Sendable, Hashable {
         )
         maximum = minimum * configuration.suspicionMaximumMultiplier
         accusers = [from]
-        self.incarnation = incarnation
         self.start = start
     }
 

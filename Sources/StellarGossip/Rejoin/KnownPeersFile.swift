@@ -53,7 +53,7 @@ package struct KnownPeersFile: Sendable {
             let nameBytes = PercentEncoding.decode(fields[3]), let metadata = PercentEncoding.decode(fields[4])
         else { return nil }
         let name = String(decoding: nameBytes, as: UTF8.self)
-        guard WireLimits.isSound(name: name), metadata.count <= WireLimits.metadata else { return nil }
+        guard NodeName.isValid(name), metadata.count <= WireLimits.metadata else { return nil }
         let hasLeft = fields[1] == "left"
         return KnownPeer(name: name, endpoint: endpoint, hasLeft: hasLeft, lastSeen: lastSeen, metadata: metadata)
     }
@@ -61,30 +61,15 @@ package struct KnownPeersFile: Sendable {
     // MARK: The file
 
     private func read() throws -> [UInt8]? {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw failure("read", path)
+        if let bytes = ProcFile.bytes(path, limit: Self.maximumBytes) { return bytes }
+        switch Errno(rawValue: errno) {
+        case .noSuchFileOrDirectory: return nil
+        case .fileTooLarge:
+            throw KnownPeerStorageError(
+                "\(path) is too large to be a peer file; delete it and restart to create a new one"
+            )
+        case let reason: throw KnownPeerStorageError("cannot read \(path): \(reason)")
         }
-        defer { close(descriptor) }
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: 64 << 10)
-        while true {
-            let count = Glibc.read(descriptor, &chunk, chunk.count)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw failure("read", path) }
-            if count == 0 { return bytes }
-            bytes.append(contentsOf: chunk.prefix(count))
-            guard bytes.count <= Self.maximumBytes else {
-                throw KnownPeerStorageError(
-                    "\(path) is too large to be a peer file; delete it and restart to create a new one"
-                )
-            }
-        }
-    }
-
-    private func failure(_ operation: String, _ path: String) -> KnownPeerStorageError {
-        KnownPeerStorageError("cannot \(operation) \(path): \(Errno(rawValue: errno))")
     }
 }
 

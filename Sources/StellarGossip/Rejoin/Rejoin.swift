@@ -45,7 +45,6 @@ package struct Rejoin: Sendable {
     package struct Known: Sendable, Hashable {
         package var endpoint: GossipEndpoint
         package var metadata: [UInt8]
-        package var incarnation: UInt32 = 0
         package var state: NodeState
         /// When it entered this state.
         package var since: GossipTime
@@ -211,7 +210,6 @@ package struct Rejoin: Sendable {
         let node = Known(
             endpoint: member.endpoint,
             metadata: member.metadata,
-            incarnation: member.incarnation,
             state: .alive,
             since: member.since,
             lastSeen: member.since
@@ -245,7 +243,6 @@ package struct Rejoin: Sendable {
     package mutating func lost(_ member: Member, now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard var node = known[member.name] else { return }
         node.state = member.state
-        node.incarnation = member.incarnation
         node.since = now
         node.lastSeen = member.lastSeen
         known[member.name] = node

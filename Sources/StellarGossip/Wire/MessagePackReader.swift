@@ -1,3 +1,5 @@
+import StellarSystem
+
 /// Reads msgpack (msgpack specification, 2013) as go-msgpack writes and reads it: strings and byte arrays are one kind
 /// ("raw", as before 2013), nil means empty, and an integer may have any width and signedness that holds the value.
 ///
@@ -7,9 +9,6 @@ package struct MessagePackReader: Sendable {
     package let bytes: ArraySlice<UInt8>
     /// The index of the next byte.
     package private(set) var position: Int
-
-    /// The maximum nesting depth. Known messages have no nested maps, but fields added by later versions may.
-    private static let maximumDepth = 8
 
     package init(_ bytes: ArraySlice<UInt8>) {
         self.bytes = bytes
@@ -84,7 +83,7 @@ package struct MessagePackReader: Sendable {
     mutating func nodeName() throws(WireError) -> String {
         let range = try raw()
         guard range.count <= WireLimits.name, let name = String(validating: bytes[range], as: UTF8.self),
-            name.isEmpty || WireLimits.isSound(name: name)
+            name.isEmpty || NodeName.isValid(name)
         else { throw .name }
         return name
     }
@@ -182,41 +181,12 @@ package struct MessagePackReader: Sendable {
     }
 
     private mutating func skip(depth: Int) throws(WireError) {
-        guard depth < Self.maximumDepth else { throw .tooDeep }
-        let type = try byte()
-        switch type {
-        case 0x00...0x7F, 0xE0...0xFF, 0xC0, 0xC2, 0xC3: return
-        case 0x80...0x8F: try skip(values: 2 * UInt64(type & 0x0F), depth: depth)
-        case 0x90...0x9F: try skip(values: UInt64(type & 0x0F), depth: depth)
-        case 0xA0...0xBF: try advance(UInt64(type & 0x1F))
-        case 0xC4, 0xD9: try advance(try bigEndian(1))
-        case 0xC5, 0xDA: try advance(try bigEndian(2))
-        case 0xC6, 0xDB: try advance(try bigEndian(4))
-        case 0xCC, 0xD0: try advance(1)
-        case 0xCD, 0xD1: try advance(2)
-        case 0xCA, 0xCE, 0xD2: try advance(4)
-        case 0xCB, 0xCF, 0xD3: try advance(8)
-        // Extensions: a type byte and the data.
-        case 0xC7: try advance(1 + (try bigEndian(1)))
-        case 0xC8: try advance(1 + (try bigEndian(2)))
-        case 0xC9: try advance(1 + (try bigEndian(4)))
-        case 0xD4...0xD8: try advance(1 + (1 << UInt64(type - 0xD4)))
-        case 0xDC: try skip(values: try bigEndian(2), depth: depth)
-        case 0xDD: try skip(values: try bigEndian(4), depth: depth)
-        case 0xDE: try skip(values: 2 * (try bigEndian(2)), depth: depth)
-        case 0xDF: try skip(values: 2 * (try bigEndian(4)), depth: depth)
-        default: throw .wrongType
-        }
-    }
-
-    private mutating func skip(values: UInt64, depth: Int) throws(WireError) {
-        guard values <= UInt64(remaining) else { throw .truncated }
-        for _ in 0..<values { try skip(depth: depth + 1) }
-    }
-
-    private mutating func advance(_ count: UInt64) throws(WireError) {
-        guard count <= UInt64(remaining) else { throw .truncated }
-        position += Int(count)
+        guard depth < MessagePackScanner.maximumDepth else { throw .tooDeep }
+        guard remaining > 0, let head = try MessagePackScanner.head(rest) else { throw .truncated }
+        guard head.bytes <= UInt64(remaining) else { throw .truncated }
+        position += Int(head.bytes)
+        guard head.values <= UInt64(remaining) else { throw .truncated }
+        for _ in 0..<head.values { try skip(depth: depth + 1) }
     }
 
     private mutating func byte() throws(WireError) -> UInt8 {

@@ -3,7 +3,7 @@
 /// Each byte is scanned only once, so a peer cannot waste CPU time by sending one byte at a time.
 struct MessagePackScanner: Sendable {
     /// The maximum nesting depth. Known messages have no nested maps, but fields added by later versions may.
-    private static let maximumDepth = 8
+    static let maximumDepth = 8
 
     /// The index of the value's first byte.
     let start: Int
@@ -46,7 +46,7 @@ struct MessagePackScanner: Sendable {
     /// Reads the head of a value: its bytes without the values in it, and the number of those values.
     ///
     /// - Returns: nil if the head is incomplete.
-    private static func head(_ bytes: ArraySlice<UInt8>) throws(WireError) -> (bytes: UInt64, values: UInt64)? {
+    static func head(_ bytes: ArraySlice<UInt8>) throws(WireError) -> (bytes: UInt64, values: UInt64)? {
         func length(_ width: Int) -> UInt64? {
             guard bytes.count > width else { return nil }
             return bytes.dropFirst().prefix(width).reduce(0) { $0 << 8 | UInt64($1) }

@@ -78,20 +78,18 @@ extension Ping {
 
     init(from reader: inout MessagePackReader) throws(WireError) {
         self.init(sequence: 0, node: "")
-        var message = self
         try reader.fields { (reader, key) throws(WireError) in
             switch key {
-            case "Node": message.node = try reader.nodeName()
-            case "SeqNo": message.sequence = try reader.uint32()
-            case "SourceAddr": message.sourceAddress = try reader.address()
-            case "SourcePort": message.sourcePort = try reader.uint16()
-            case "SourceNode": message.sourceNode = try reader.nodeName()
-            case "View": message.view = try reader.uint32()
+            case "Node": node = try reader.nodeName()
+            case "SeqNo": sequence = try reader.uint32()
+            case "SourceAddr": sourceAddress = try reader.address()
+            case "SourcePort": sourcePort = try reader.uint16()
+            case "SourceNode": sourceNode = try reader.nodeName()
+            case "View": view = try reader.uint32()
             default: return false
             }
             return true
         }
-        self = message
     }
 }
 
@@ -115,22 +113,20 @@ extension IndirectPing {
 
     init(from reader: inout MessagePackReader) throws(WireError) {
         self.init(sequence: 0, target: .none, port: 0, node: "", wantsNack: false)
-        var message = self
         try reader.fields { (reader, key) throws(WireError) in
             switch key {
-            case "Nack": message.wantsNack = try reader.bool()
-            case "Node": message.node = try reader.nodeName()
-            case "Port": message.port = try reader.uint16()
-            case "SeqNo": message.sequence = try reader.uint32()
-            case "SourceAddr": message.sourceAddress = try reader.address()
-            case "SourcePort": message.sourcePort = try reader.uint16()
-            case "SourceNode": message.sourceNode = try reader.nodeName()
-            case "Target": message.target = try reader.address()
+            case "Nack": wantsNack = try reader.bool()
+            case "Node": node = try reader.nodeName()
+            case "Port": port = try reader.uint16()
+            case "SeqNo": sequence = try reader.uint32()
+            case "SourceAddr": sourceAddress = try reader.address()
+            case "SourcePort": sourcePort = try reader.uint16()
+            case "SourceNode": sourceNode = try reader.nodeName()
+            case "Target": target = try reader.address()
             default: return false
             }
             return true
         }
-        self = message
     }
 }
 
@@ -148,17 +144,15 @@ extension Acknowledgement {
 
     init(from reader: inout MessagePackReader) throws(WireError) {
         self.init(sequence: 0)
-        var message = self
         try reader.fields { (reader, key) throws(WireError) in
             switch key {
-            case "Payload": message.payload = try reader.byteArray(maximum: WireLimits.payload)
-            case "SeqNo": message.sequence = try reader.uint32()
-            case "View": message.view = try reader.uint32()
+            case "Payload": payload = try reader.byteArray(maximum: WireLimits.payload)
+            case "SeqNo": sequence = try reader.uint32()
+            case "View": view = try reader.uint32()
             default: return false
             }
             return true
         }
-        self = message
     }
 }
 
@@ -173,13 +167,11 @@ extension NegativeAcknowledgement {
 
     init(from reader: inout MessagePackReader) throws(WireError) {
         self.init(sequence: 0)
-        var message = self
         try reader.fields { (reader, key) throws(WireError) in
             guard key == "SeqNo" else { return false }
-            message.sequence = try reader.uint32()
+            sequence = try reader.uint32()
             return true
         }
-        self = message
     }
 }
 

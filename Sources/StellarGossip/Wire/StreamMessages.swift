@@ -19,12 +19,6 @@ package struct PushPullHeader: Sendable, Hashable {
     package var userStateLength: Int
     /// Whether the sender joins with this push/pull.
     package var isJoin: Bool
-
-    package init(nodes: Int, userStateLength: Int, isJoin: Bool) {
-        self.nodes = nodes
-        self.userStateLength = userStateLength
-        self.isJoin = isJoin
-    }
 }
 
 /// One node of a push/pull.
@@ -78,18 +72,16 @@ extension PushPullHeader {
 
     init(from reader: inout MessagePackReader) throws(WireError) {
         self.init(nodes: 0, userStateLength: 0, isJoin: false)
-        var message = self
         try reader.fields { (reader, key) throws(WireError) in
             switch key {
-            case "Nodes": message.nodes = Int(try reader.unsigned(maximum: UInt64(WireLimits.nodesPerPushPull)))
+            case "Nodes": nodes = Int(try reader.unsigned(maximum: UInt64(WireLimits.nodesPerPushPull)))
             case "UserStateLen":
-                message.userStateLength = Int(try reader.unsigned(maximum: UInt64(WireLimits.streamState)))
-            case "Join": message.isJoin = try reader.bool()
+                userStateLength = Int(try reader.unsigned(maximum: UInt64(WireLimits.streamState)))
+            case "Join": isJoin = try reader.bool()
             default: return false
             }
             return true
         }
-        self = message
     }
 }
 

@@ -184,19 +184,6 @@ struct ClaimsTests {
         #expect(bench.machine.member(named: "b")?.endpoint == Bench.endpoint(2))
     }
 
-    @Test func deadNodeKeepsNameIfReclaimIsDisabled() {
-        var configuration = GossipTiming.lan
-        configuration.reclaimAfter = nil
-        var bench = Bench(configuration)
-        bench.receive(Bench.alive("b", 1))
-        #expect(Bench.names(bench.receive(Bench.alive("b", 9, at: 3))) == ["conflict b 10.0.0.3:7946"])
-        bench.receive(Bench.dead("b", 1))
-        #expect(Bench.names(bench.receive(Bench.alive("b", 9, at: 3))) == ["conflict b 10.0.0.3:7946"])
-        bench.receive(Bench.alive("c", 1, at: 4))
-        bench.receive(Bench.dead("c", 1, from: "c"))
-        #expect(Bench.names(bench.receive(Bench.alive("c", 1, at: 5))) == ["joined c"])
-    }
-
     @Test func deadNodesExpire() {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))

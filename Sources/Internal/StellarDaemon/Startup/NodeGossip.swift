@@ -179,7 +179,7 @@ final class NodeGossip: GossipBackend {
 
     func problems() async -> [String] {
         guard !isOut else { return ["this node has left the cluster; restart its daemon to join again"] }
-        var problems = [await node.health().problem].compactMap { $0.map { "gossip: \($0)" } }
+        var problems = [await node.problem()].compactMap { $0.map { "gossip: \($0)" } }
         guard isJoining() else { return problems }
         for peer in await node.peers() where peer.isDeclared && !peer.isReached {
             guard peer.lastSuccess == nil, let error = peer.lastError else { continue }
