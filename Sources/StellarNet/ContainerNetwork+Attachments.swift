@@ -16,8 +16,8 @@ extension ContainerNetwork {
         if !isPrepared { try await noting { try await self.prepareHost() } }
         try await BlockingThreads.run {
             // A result without a namespace is left over from before a reboot.
-            if try !NetworkNamespace.existsNow(at: path) { try FileSystem.remove(result) }
-            try NetworkNamespace.createNow(at: path)
+            if try !NetworkNamespace.exists(at: path) { try FileSystem.remove(result) }
+            try NetworkNamespace.create(at: path)
         }
         return path
     }
@@ -36,9 +36,9 @@ extension ContainerNetwork {
         let owner = Self.userNamespacePath(beside: path)
         if !isPrepared { try await noting { try await self.prepareHost() } }
         try await BlockingThreads.run {
-            guard try ![path, owner].allSatisfy(NetworkNamespace.existsNow) else { return }
+            guard try ![path, owner].allSatisfy(NetworkNamespace.exists) else { return }
             try FileSystem.remove(result)
-            try NetworkNamespace.createNow(at: path, owner: owner, map: map)
+            try NetworkNamespace.create(at: path, owner: owner, map: map)
         }
     }
 
@@ -53,7 +53,7 @@ extension ContainerNetwork {
     /// firewall forwards the address to the node (``ServiceForward/isHostContainer``).
     package func bindHostNamespace(for id: String) async throws {
         let path = Self.hostNamespacePath(beside: try await makeNamespace(id))
-        try await BlockingThreads.run { try NetworkNamespace.bindOwnNow(at: path) }
+        try await BlockingThreads.run { try NetworkNamespace.bindOwn(at: path) }
     }
 
     /// Creates a network namespace, and connects it to the bridge with an interface named `eth0`.
@@ -233,9 +233,9 @@ extension ContainerNetwork {
         let directory = directory(id)
         let path = namespacePath(id)
         try await BlockingThreads.run {
-            try NetworkNamespace.deleteNow(at: path)
-            try NetworkNamespace.deleteNow(at: Self.userNamespacePath(beside: path))
-            try NetworkNamespace.deleteNow(at: Self.hostNamespacePath(beside: path))
+            try NetworkNamespace.delete(at: path)
+            try NetworkNamespace.delete(at: Self.userNamespacePath(beside: path))
+            try NetworkNamespace.delete(at: Self.hostNamespacePath(beside: path))
             try Disk.removeDirectory(directory)
         }
         if let failure { throw failure }
@@ -266,7 +266,7 @@ extension ContainerNetwork {
         let path = namespacePath(id)
         let resultPath = resultPath(id)
         return try await BlockingThreads.run {
-            guard try NetworkNamespace.existsNow(at: path) else { return .missing }
+            guard try NetworkNamespace.exists(at: path) else { return .missing }
             var session = try RouteSession(namespace: path)
             let result = try? CNIResult(text: FileSystem.read(resultPath))
             let given = result?.address(of: Self.interface)
@@ -288,7 +288,7 @@ extension ContainerNetwork {
         let resultPath = resultPath(id)
         let (namespace, previous) = try await BlockingThreads.run {
             (
-                try NetworkNamespace.existsNow(at: path) ? path : nil,
+                try NetworkNamespace.exists(at: path) ? path : nil,
                 try? Array(FileSystem.read(resultPath).utf8)
             )
         }

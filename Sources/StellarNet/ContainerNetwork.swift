@@ -436,7 +436,7 @@ public final class ContainerNetwork: Sendable {
             let closed = try await BlockingThreads.run {
                 var session = try RouteSession()
                 try self.standalone?.create(in: &session)
-                try NetworkNamespace.prepareDirectoryNow(directory)
+                try NetworkNamespace.prepareDirectory(directory)
                 let closed = try PacketForwarding.enable(
                     record: self.forwardingRecord,
                     bridge: bridge.name,

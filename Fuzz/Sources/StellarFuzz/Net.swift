@@ -170,7 +170,7 @@ extension IPAMPluginRequest {
             do {
                 _ = try parse(environment: environment.merging(["CNI_COMMAND": command]) { $1 }) { input }
                 return count + 1
-            } catch let failure as IPAMPluginFailure {
+            } catch let failure as CNIPluginError {
                 require(failure.text.hasPrefix(#"{"code":"#), "an error is a JSON object")
                 return count
             } catch {

@@ -84,10 +84,8 @@ extension CNIPlugin {
     static func commonVersion(
         of plugins: [(name: String, versions: Set<CNIVersion>)]
     ) throws(StellarError) -> CNIVersion {
-        if let best = CNIVersion.offered.first(where: { version in plugins.allSatisfy { $0.versions.contains(version) }
-        }) {
-            return best
-        }
+        let common = CNIVersion.allCases.filter { version in plugins.allSatisfy { $0.versions.contains(version) } }
+        if let newest = common.max() { return newest }
         let supported = plugins.map { plugin in
             "\(plugin.name): \(plugin.versions.sorted().map(\.rawValue).joined(separator: ", "))"
         }

@@ -81,7 +81,8 @@ struct CNIPlugin: Sendable, Hashable {
     /// Describes a failure using the plugin's error object or, failing that, its output.
     private func reason(_ end: ProgramRun.End, _ output: [UInt8], _ errors: [UInt8]) -> String {
         if let error = try? JSONDecoder().decode(CNIPluginError.self, from: Data(output)) {
-            return error.description
+            let details = error.details.map { $0.isEmpty ? "" : "; \($0)" } ?? ""
+            return "\(error.message)\(details) (code \(error.code))"
         }
         let how =
             switch end {

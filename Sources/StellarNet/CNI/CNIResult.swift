@@ -1,13 +1,11 @@
 import FoundationEssentials
 package import StellarCore
 
-/// The result of a plugin's ADD (CNI specification 0.2.0 to 1.0.0, section "Success", earlier "Result").
+/// The result of a plugin's ADD (CNI specification 0.3.1 to 1.0.0, section "Success").
 package struct CNIResult: Sendable, Hashable {
     /// An interface that the plugin created.
     package struct Interface: Sendable, Hashable, Codable {
         package var name: String
-        /// The hardware address, `aa:bb:cc:dd:ee:ff`.
-        package var mac: String?
         /// The namespace's path; nil or empty for an interface of the host.
         package var sandbox: String?
     }
@@ -39,7 +37,7 @@ package struct CNIResult: Sendable, Hashable {
 
 extension CNIResult: Decodable {
     private enum CodingKeys: String, CodingKey {
-        case cniVersion, interfaces, ips, ip4
+        case cniVersion, interfaces, ips
     }
 
     /// An entry of `ips`. CNI 1.0.0 removed its `version` field.
@@ -49,30 +47,11 @@ extension CNIResult: Decodable {
         var interface: Int?
     }
 
-    /// `ip4` of 0.2.0 and before.
-    private struct Legacy: Decodable {
-        var ip: String
-        var gateway: String?
-    }
-
     package init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
-        // A result without a version uses the 0.1.0 format.
-        let named = try container.decodeIfPresent(String.self, forKey: .cniVersion) ?? CNIVersion.v0_1_0.rawValue
-        guard let version = CNIVersion(rawValue: named) else {
-            throw DecodingError.dataCorruptedError(
-                forKey: .cniVersion,
-                in: container,
-                debugDescription:
-                    "version \(named) is not one of \(CNIVersion.allCases.map(\.rawValue).joined(separator: ", "))"
-            )
-        }
-        self.version = version
+        version = try container.decode(CNIVersion.self, forKey: .cniVersion)
         interfaces = try container.decodeIfPresent([Interface].self, forKey: .interfaces) ?? []
-        var entries = try container.decodeIfPresent([Entry].self, forKey: .ips) ?? []
-        if let legacy = try container.decodeIfPresent(Legacy.self, forKey: .ip4) {
-            entries.append(Entry(address: legacy.ip, gateway: legacy.gateway))
-        }
+        let entries = try container.decodeIfPresent([Entry].self, forKey: .ips) ?? []
         addresses = try entries.compactMap { entry in
             // IPv6 addresses are not used.
             if entry.address.contains(":") { return nil }
@@ -97,22 +76,5 @@ extension CNIResult {
     /// Reads a result's JSON text.
     init(text: String) throws {
         self = try JSONDecoder().decode(CNIResult.self, from: Data(text.utf8))
-    }
-}
-
-/// The error object that a failing plugin prints (CNI specification, section "Error").
-package struct CNIPluginError: Sendable, Hashable, Codable, CustomStringConvertible {
-    /// The error code. The specification reserves 1 to 99; codes from 100 are plugin-specific.
-    package var code: Int
-    package var message: String
-    package var details: String?
-
-    private enum CodingKeys: String, CodingKey {
-        case code, message = "msg", details
-    }
-
-    package var description: String {
-        let details = details.map { $0.isEmpty ? "" : "; \($0)" } ?? ""
-        return "\(message)\(details) (code \(code))"
     }
 }

@@ -1,8 +1,5 @@
-/// A version of the Container Network Interface specification.
+/// The supported versions of the Container Network Interface specification. Older results cannot name their interfaces.
 package enum CNIVersion: String, Sendable, Hashable, Codable, CaseIterable, Comparable {
-    case v0_1_0 = "0.1.0"
-    case v0_2_0 = "0.2.0"
-    case v0_3_0 = "0.3.0"
     case v0_3_1 = "0.3.1"
     case v0_4_0 = "0.4.0"
     case v1_0_0 = "1.0.0"
@@ -11,9 +8,6 @@ package enum CNIVersion: String, Sendable, Hashable, Codable, CaseIterable, Comp
         // All parts are single digits.
         a.rawValue < b.rawValue
     }
-
-    /// The versions that Stellar offers, newest first. Results before 0.3.1 cannot name their interfaces.
-    static let offered: [CNIVersion] = [.v1_0_0, .v0_4_0, .v0_3_1]
 }
 
 /// The commands of the specification: the values of `CNI_COMMAND`.

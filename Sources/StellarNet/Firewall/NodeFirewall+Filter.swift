@@ -4,8 +4,7 @@ import StellarCore
 extension NodeFirewall {
     /// Lets containers reach the nameserver on a host that drops incoming traffic by default, as ufw does.
     var dnsChain: FirewallChain {
-        let gateway = subnet.gateway ?? subnet.network
-        return FirewallChain(
+        FirewallChain(
             name: "\(chain)-dns",
             rules: ["udp", "tcp"].map { "-d \(gateway)/32 -p \($0) -m \($0) --dport 53 -j ACCEPT" },
             jumps: [.init(builtin: "INPUT", condition: "-i \(bridge)", position: 1)]

@@ -37,7 +37,6 @@ extension NodeFirewall {
     /// unexpected address, and another node would take the connection for a direct one and apply ``NetworkPolicy``.
     var hairpin: [String] {
         guard hasPorts else { return [] }
-        let gateway = subnet.gateway ?? subnet.network
         return ["-d \(subnet) -m conntrack --ctstate DNAT -j MASQUERADE"]
             + remoteSubnets.map {
                 "-d \($0) -m conntrack --ctstate DNAT ! --ctorigdst \(subnet) -j SNAT --to-source \(gateway)"
@@ -53,7 +52,6 @@ extension NodeFirewall {
     }
 
     func portChains(_ forwards: [PortForward]) -> [FirewallChain] {
-        let gateway = subnet.gateway ?? subnet.network
         let local = "! -d \(gateway)/32 -m addrtype --dst-type LOCAL"
         let translated = "-m conntrack --ctstate DNAT"
         let remoteSources = FirewallChain(
@@ -85,8 +83,7 @@ extension NodeFirewall {
 
     /// Chooses the source of a connection that is forwarded to another node.
     private var remoteSourceRules: [String] {
-        let gateway = subnet.gateway ?? subnet.network
-        return ([Self.loopback] + ClientAddress.privateRanges).map { "-s \($0) -j SNAT --to-source \(gateway)" }
+        ([Self.loopback] + ClientAddress.privateRanges).map { "-s \($0) -j SNAT --to-source \(gateway)" }
             + ["-j SNAT --to-source \(ClientAddress.anonymous(from: subnet))"]
     }
 

@@ -61,6 +61,8 @@ struct NodeFirewall: Sendable, Hashable {
     /// The main chain's name. It fits the iptables limit of 28 characters, because an interface name has at most 15.
     var chain: String { "STELLAR-\(bridge)" }
 
+    var gateway: IPv4Address { subnet.gateway ?? subnet.network }
+
     private static let multicast = "224.0.0.0/4"
 
     private var containers: [IPv4Subnet] { IPv4Subnet.merged(reachable + [subnet]) }

@@ -46,7 +46,6 @@ extension NodeFirewall {
 
     /// The chains in table `nat`.
     func serviceChains(_ services: [ServiceForward]) -> [FirewallChain] {
-        let gateway = subnet.gateway ?? subnet.network
         let onHost = services.filter(\.isHostContainer).map(\.address)
         let forwards = services.flatMap { service in
             service.targets.enumerated().map { index, target in

@@ -1,8 +1,8 @@
 import FoundationEssentials
 package import StellarCore
 
-/// An error that the plugin prints as a CNI error object.
-package struct IPAMPluginFailure: Error, Hashable {
+/// The error object that a failing plugin prints (CNI specification, section "Error").
+package struct CNIPluginError: Error, Hashable, Codable {
     /// The plugin's own errors begin at 100 (CNI specification, "Error").
     package static let ownCode = 100
     /// "Incompatible CNI version".
@@ -12,6 +12,10 @@ package struct IPAMPluginFailure: Error, Hashable {
     package var message: String
     package var details: String?
 
+    private enum CodingKeys: String, CodingKey {
+        case code, message = "msg", details
+    }
+
     package init(_ message: String, code: Int = Self.ownCode, details: String? = nil) {
         self.code = code
         self.message = message
@@ -20,14 +24,9 @@ package struct IPAMPluginFailure: Error, Hashable {
 
     /// The error as one line of JSON.
     package var text: String {
-        struct Document: Encodable {
-            var code: Int
-            var msg: String
-            var details: String?
-        }
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        guard let data = try? encoder.encode(Document(code: code, msg: message, details: details)) else {
+        guard let data = try? encoder.encode(self) else {
             return #"{"code":\#(code),"msg":"error without text"}"#
         }
         return String(decoding: data, as: UTF8.self)
@@ -67,16 +66,14 @@ package enum IPAMPluginRequest: Hashable {
         switch command {
         case "VERSION":
             return .version
-        case "GET":
-            throw IPAMPluginFailure("not implemented")
         case "ADD":
             return .add(try target(environment, needing: ["CNI_NETNS"], try input()))
         case "CHECK":
             let target = try target(environment, needing: ["CNI_NETNS"], try input())
             guard target.version >= .v0_4_0 else {
-                throw IPAMPluginFailure(
+                throw CNIPluginError(
                     "incompatible CNI versions",
-                    code: IPAMPluginFailure.incompatibleVersionCode,
+                    code: CNIPluginError.incompatibleVersionCode,
                     details: "config is \"\(target.version.rawValue)\", CHECK needs \"0.4.0\" or newer"
                 )
             }
@@ -84,7 +81,7 @@ package enum IPAMPluginRequest: Hashable {
         case "DEL":
             return .delete(try target(environment, needing: [], try input()))
         default:
-            throw IPAMPluginFailure("unknown CNI_COMMAND: \(command)")
+            throw CNIPluginError("unknown CNI_COMMAND: \(command)")
         }
     }
 
@@ -107,29 +104,28 @@ package enum IPAMPluginRequest: Hashable {
     ) throws -> Target {
         let missing = (["CNI_CONTAINERID", "CNI_IFNAME", "CNI_PATH"] + more).filter { environment[$0]?.isEmpty ?? true }
         guard missing.isEmpty, let containerID = environment["CNI_CONTAINERID"] else {
-            throw IPAMPluginFailure("required env variables [\(missing.joined(separator: ","))] missing")
+            throw CNIPluginError("required env variables [\(missing.joined(separator: ","))] missing")
         }
         let document: Document
         do {
             document = try JSONDecoder().decode(Document.self, from: Data(input))
         } catch {
             let what = input.isEmpty ? "nothing" : "\(input.count) bytes"
-            throw IPAMPluginFailure("cannot decode the network configuration on standard input (\(what)): \(error)")
+            throw CNIPluginError("cannot decode the network configuration on standard input (\(what)): \(error)")
         }
-        // CNI 0.1.0 had no `cniVersion` field.
-        let named = document.cniVersion.flatMap { $0.isEmpty ? nil : $0 } ?? CNIVersion.v0_1_0.rawValue
+        let named = document.cniVersion ?? ""
         guard let version = CNIVersion(rawValue: named) else {
             let supported = CNIVersion.allCases.map { "\"\($0.rawValue)\"" }.joined(separator: " ")
-            throw IPAMPluginFailure(
+            throw CNIPluginError(
                 "incompatible CNI versions",
-                code: IPAMPluginFailure.incompatibleVersionCode,
+                code: CNIPluginError.incompatibleVersionCode,
                 details: "config is \"\(named)\", plugin supports [\(supported)]"
             )
         }
-        guard document.name?.isEmpty == false else { throw IPAMPluginFailure("missing network name") }
-        guard let ipam = document.ipam else { throw IPAMPluginFailure("IPAM config missing 'ipam' key") }
+        guard document.name?.isEmpty == false else { throw CNIPluginError("missing network name") }
+        guard let ipam = document.ipam else { throw CNIPluginError("IPAM config missing 'ipam' key") }
         guard let node = ipam.node_name, let socket = ipam.socket, !node.isEmpty, !socket.isEmpty else {
-            throw IPAMPluginFailure("IPAM config must have node_name and socket")
+            throw CNIPluginError("IPAM config must have node_name and socket")
         }
         return Target(
             version: version,

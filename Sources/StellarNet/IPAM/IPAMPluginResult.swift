@@ -7,18 +7,18 @@ package struct IPAMPluginResult: Hashable {
     package var address: IPv4Address
     package var subnet: IPv4Subnet
 
-    /// - Throws: ``IPAMPluginFailure`` if the daemon returned an invalid address or subnet.
+    /// - Throws: ``CNIPluginError`` if the daemon returned an invalid address or subnet.
     package init(version: CNIVersion, address: String, subnet: String, nodeID: String) throws {
         guard !subnet.isEmpty else {
-            throw IPAMPluginFailure("node \(nodeID) has no subnet; is its daemon running under this node ID?")
+            throw CNIPluginError("node \(nodeID) has no subnet; is its daemon running under this node ID?")
         }
         guard let parsedSubnet = IPv4Subnet(subnet), parsedSubnet.gateway != nil else {
-            throw IPAMPluginFailure(
+            throw CNIPluginError(
                 "the daemon returned an invalid subnet \"\(subnet)\" for node \(nodeID): expected one with a gateway"
             )
         }
         guard let parsedAddress = IPv4Address(address), parsedSubnet.contains(parsedAddress) else {
-            throw IPAMPluginFailure("the daemon returned the address \"\(address)\", which is not in \(subnet)")
+            throw CNIPluginError("the daemon returned the address \"\(address)\", which is not in \(subnet)")
         }
         self.version = version
         self.address = parsedAddress
@@ -29,22 +29,6 @@ package struct IPAMPluginResult: Hashable {
     package var text: String {
         let gateway = subnet.gateway?.description ?? ""
         let route = #"{ "dst": "0.0.0.0/0", "gw": "\#(gateway)" }"#
-        if version <= .v0_2_0 {
-            return """
-                {
-                    "cniVersion": "\(version.rawValue)",
-                    "ip4": {
-                        "ip": "\(address)/\(subnet.prefixLength)",
-                        "gateway": "\(gateway)",
-                        "routes": [
-                            \(route)
-                        ]
-                    },
-                    "dns": {}
-                }
-
-                """
-        }
         // CNI 1.0.0 removed the `version` field.
         let family = version < .v1_0_0 ? #""version": "4", "# : ""
         return """

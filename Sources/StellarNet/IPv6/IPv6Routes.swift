@@ -76,11 +76,7 @@ struct IPv6Routes {
     private static func execute(_ requests: [NetlinkMessageBuilder], in namespace: String?) throws {
         var session = NetlinkSession(try KernelNetlinkSocket(namespace: namespace))
         for request in requests {
-            do {
-                try session.execute(request, "configure IPv6")
-            } catch let error as SystemCallError where error.number == EEXIST {
-                continue
-            }
+            try session.execute(request, "configure IPv6", ignoring: EEXIST)
         }
     }
 }

@@ -12,7 +12,6 @@ struct DNSQuery: Hashable, Sendable {
     var questionBytes: ArraySlice<UInt8>
     /// The client's OPT record (RFC 6891).
     var extended: Extended?
-    let bytes: [UInt8]
 
     struct Extended: Hashable, Sendable {
         /// The client's maximum UDP payload size.
@@ -60,13 +59,7 @@ struct DNSQuery: Hashable, Sendable {
                 )
             }
             return .query(
-                DNSQuery(
-                    header: header,
-                    question: question,
-                    questionBytes: questionBytes,
-                    extended: extended,
-                    bytes: bytes
-                )
+                DNSQuery(header: header, question: question, questionBytes: questionBytes, extended: extended)
             )
         } catch {
             return .reject(rejection(header, .formatError))

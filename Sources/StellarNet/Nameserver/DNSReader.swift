@@ -26,12 +26,6 @@ struct DNSReader {
         bytes.count - position
     }
 
-    mutating func byte() throws(DNSFormatError) -> UInt8 {
-        guard position < bytes.count else { throw .short }
-        defer { position += 1 }
-        return bytes[position]
-    }
-
     mutating func uint16() throws(DNSFormatError) -> UInt16 {
         guard remaining >= 2 else { throw .short }
         defer { position += 2 }

@@ -126,9 +126,4 @@ struct DNSRecordData: Hashable, Sendable {
         writer.append(data)
         bytes = writer.bytes
     }
-
-    /// The record's RDATA.
-    var data: ArraySlice<UInt8> {
-        bytes[10...]
-    }
 }

@@ -69,9 +69,7 @@ extension DNSMessage {
         switch record.type {
         case .a where data.count == 4: return data.map { "\($0)" }.joined(separator: ".")
         case .aaaa where data.count == 16:
-            var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
-            inet_ntop(AF_INET6, data, &text, socklen_t(text.count))
-            return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            return IPv6Address(rawValue: data.reduce(0) { $0 << 8 | UInt128($1) }).description
         case .cname, .ns, .ptr: return name(0)
         case .mx where data.count > 2: return "\(number(0)) \(name(2))"
         case .srv where data.count > 6: return "\(number(0)) \(number(2)) \(number(4)) \(name(6))"

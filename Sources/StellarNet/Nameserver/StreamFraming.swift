@@ -4,11 +4,6 @@ import NIOCore
 struct StreamFraming {
     private var buffer = ByteBuffer()
 
-    /// The bytes that are not a whole message yet: at most one message and one read.
-    var pendingBytes: Int {
-        buffer.readableBytes
-    }
-
     mutating func append(_ bytes: ByteBuffer) {
         buffer.discardReadBytes()
         var bytes = bytes

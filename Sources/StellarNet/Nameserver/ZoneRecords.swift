@@ -29,7 +29,7 @@ enum ZoneRecords {
             guard let address = IPv4Address(record.value) else { throw rejection(record, "an IPv4 address") }
             return one(.a, address.octets)
         case .aaaa:
-            guard let bytes = sixteenBytes(record.value) else { throw rejection(record, "an IPv6 address") }
+            guard let bytes = IPv6Address(record.value)?.octets else { throw rejection(record, "an IPv6 address") }
             return one(.aaaa, bytes)
         case .txt: return one(.txt, strings(record.value))
         case .cname:
@@ -93,11 +93,6 @@ enum ZoneRecords {
             rest = rest.dropFirst(255)
         } while !rest.isEmpty
         return bytes
-    }
-
-    private static func sixteenBytes(_ address: String) -> [UInt8]? {
-        var bytes = [UInt8](repeating: 0, count: 16)
-        return inet_pton(AF_INET6, address, &bytes) == 1 ? bytes : nil
     }
 
     /// Parses an MX value: `10 mail.example`, or `mail.example` for preference 0.

@@ -5,29 +5,12 @@ import StellarSystem
 /// Network namespaces kept alive by a bind mount on a file, as `ip netns` and CNI keep them (network_namespaces(7)).
 ///
 /// A container's namespace lives at `<state>/ns/<id>/net`: it outlasts the container's processes, so that a restarted
-/// container keeps its address.
+/// container keeps its address. The synchronous methods block.
 package enum NetworkNamespace {
-    /// Creates a namespace with loopback up and bind-mounts it at `path`, creating parent directories. Does nothing if
-    /// a namespace is already mounted there.
-    package static func create(at path: String) async throws {
-        try await BlockingThreads.run { try createNow(at: path) }
-    }
-
-    /// Whether a namespace is bound at `path`. After a reboot there is a plain file, and this is false.
-    package static func exists(at path: String) async throws -> Bool {
-        try await BlockingThreads.run { try existsNow(at: path) }
-    }
-
-    /// Unmounts the namespace and removes the file, if they exist. The kernel frees the namespace and its interfaces
-    /// when its last process exits.
-    package static func delete(at path: String) async throws {
-        try await BlockingThreads.run { try deleteNow(at: path) }
-    }
-
     /// Creates `directory` and makes it a shared mount, unless it is already on one (as it always is under systemd).
     ///
     /// Unmounts then propagate to other mount namespaces, so the kernel frees a deleted namespace immediately.
-    static func prepareDirectoryNow(_ directory: String) throws {
+    static func prepareDirectory(_ directory: String) throws {
         try Disk.makeDirectory(directory, mode: 0o711)
         let mounts = MountTable.parse(try HostMounts.run { try FileSystem.read("/proc/thread-self/mountinfo") })
         guard MountTable.mount(holding: directory, in: mounts)?.isShared != true else { return }
@@ -38,7 +21,7 @@ package enum NetworkNamespace {
         try SystemCallError.check(CStellar_mount_shared(directory), "make \(directory) a shared mount")
     }
 
-    /// Undoes ``prepareDirectoryNow(_:)``: unmounts and removes the directory, which must be empty.
+    /// Undoes ``prepareDirectory(_:)``: unmounts and removes the directory, which must be empty.
     package static func removeDirectory(_ directory: String) async throws {
         try await BlockingThreads.run {
             // If an unmount fails, rmdir reports that the directory is busy.
@@ -47,8 +30,10 @@ package enum NetworkNamespace {
         }
     }
 
-    static func createNow(at path: String) throws {
-        if try existsNow(at: path) { return }
+    /// Creates a namespace with loopback up and bind-mounts it at `path`, creating parent directories. Does nothing if
+    /// a namespace is already mounted there.
+    static func create(at path: String) throws {
+        if try exists(at: path) { return }
         try makeFile(path)
         let result = try HostMounts.run { CStellar_netns_create(path) }
         if result < 0 {
@@ -61,9 +46,9 @@ package enum NetworkNamespace {
     /// this ownership for `exec`.
     ///
     /// - Parameter map: A line of `uid_map`, used for both users and groups (user_namespaces(7)).
-    static func createNow(at path: String, owner: String, map: String) throws {
+    static func create(at path: String, owner: String, map: String) throws {
         for path in [path, owner] {
-            try deleteNow(at: path)
+            try delete(at: path)
             try makeFile(path)
         }
         try SystemCallError.check(
@@ -73,8 +58,8 @@ package enum NetworkNamespace {
     }
 
     /// Binds the calling process's own network namespace at `path`. Keeps a namespace that is already bound there.
-    static func bindOwnNow(at path: String) throws {
-        if try existsNow(at: path) { return }
+    static func bindOwn(at path: String) throws {
+        if try exists(at: path) { return }
         try makeFile(path)
         try HostMounts.run {
             guard mount("/proc/thread-self/ns/net", path, nil, UInt(MS_BIND), nil) == 0 else {
@@ -90,21 +75,22 @@ package enum NetworkNamespace {
         close(file)
     }
 
-    static func existsNow(at path: String) throws -> Bool {
+    /// Whether a namespace is bound at `path`. After a reboot there is a plain file, and this is false.
+    static func exists(at path: String) throws -> Bool {
         let result = CStellar_netns_probe(path)
         guard result != -ENOENT, result != -ENOTDIR else { return false }
         return try SystemCallError.check(result, "probe \(path)") == 1
     }
 
-    static func deleteNow(at path: String) throws {
+    /// Unmounts the namespace and removes the file, if they exist. The kernel frees the namespace and its interfaces
+    /// when its last process exits.
+    static func delete(at path: String) throws {
         // A retried create may have mounted twice, so unmount until EINVAL reports that nothing is left.
         while true {
             let result = try HostMounts.run { CStellar_unmount(path) }
             if result == -EINVAL || result == -ENOENT || result == -ENOTDIR { break }
             try SystemCallError.check(result, "unmount \(path)")
         }
-        guard unlink(path) == 0 || errno == ENOENT || errno == ENOTDIR else {
-            throw SystemCallError(errno, "remove \(path)")
-        }
+        try FileSystem.remove(path)
     }
 }

@@ -54,12 +54,8 @@ enum HostConnections {
     static func close(_ connections: [Connection]) throws {
         var session = NetlinkSession(try KernelNetlinkSocket(protocol: Int32(NETLINK_SOCK_DIAG)))
         for connection in connections {
-            do {
-                let message = request(type: destroy, family: connection.family, socketID: connection.id)
-                try session.execute(message, "close a TCP connection")
-            } catch let error as SystemCallError where error.number == ENOENT || error.number == ESTALE {
-                continue  // Already closed.
-            }
+            let message = request(type: destroy, family: connection.family, socketID: connection.id)
+            try session.execute(message, "close a TCP connection", ignoring: ENOENT, ESTALE)
         }
     }
 

@@ -20,12 +20,9 @@ package struct InterfaceAddress: Sendable, Hashable, CustomStringConvertible {
         "\(address)/\(prefixLength)"
     }
 
-    init(link: Int32, address: IPv4Address, prefixLength: Int) {
-        self.link = link
-        self.address = address
-        self.prefixLength = prefixLength
-    }
+}
 
+extension InterfaceAddress {
     /// Returns nil unless the message describes an IPv4 address.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWADDR else { return nil }

@@ -80,22 +80,6 @@ enum LinkRequest {
         return message
     }
 
-    /// `ip link add NAME type veth peer name PEER`
-    static func createVeth(_ name: String, peer: String) -> NetlinkMessageBuilder {
-        var message = information(Int(RTM_NEWLINK), index: 0, flags: NLM_F_CREATE | NLM_F_EXCL)
-        message.attribute(Int(IFLA_IFNAME), string: name)
-        message.nested(Int(IFLA_LINKINFO)) { information in
-            information.attribute(Int(IFLA_INFO_KIND), string: "veth")
-            information.nested(Int(IFLA_INFO_DATA)) { data in
-                data.nested(Int(VETH_INFO_PEER)) { end in
-                    end.appendInformation(index: 0, flags: 0, change: 0)
-                    end.attribute(Int(IFLA_IFNAME), string: peer)
-                }
-            }
-        }
-        return message
-    }
-
     /// `ip link add NAME type wireguard`
     static func createWireGuard(_ name: String) -> NetlinkMessageBuilder {
         create(name, kind: "wireguard")
@@ -124,13 +108,6 @@ enum LinkRequest {
     static func set(_ index: Int32, up: Bool) -> NetlinkMessageBuilder {
         var message = NetlinkMessageBuilder(type: Int(RTM_NEWLINK))
         message.appendInformation(index: index, flags: up ? Link.upFlag : 0, change: Link.upFlag)
-        return message
-    }
-
-    /// `ip link set dev INDEX master MASTER`; 0 takes it off its bridge.
-    static func set(_ index: Int32, master: Int32) -> NetlinkMessageBuilder {
-        var message = information(Int(RTM_NEWLINK), index: index)
-        message.attribute(Int(IFLA_MASTER), number: master)
         return message
     }
 
@@ -179,7 +156,7 @@ enum LinkRequest {
         information(Int(RTM_DELLINK), index: index)
     }
 
-    private static func information(_ type: Int, index: Int32, flags: Int32 = 0) -> NetlinkMessageBuilder {
+    static func information(_ type: Int, index: Int32, flags: Int32 = 0) -> NetlinkMessageBuilder {
         var message = NetlinkMessageBuilder(type: type, flags: flags)
         message.appendInformation(index: index, flags: 0, change: 0)
         return message

@@ -76,8 +76,12 @@ struct NetlinkSession {
     }
 
     /// Sends a request that changes something and waits for the acknowledgement. `operation` names it in errors.
-    mutating func execute(_ request: NetlinkMessageBuilder, _ operation: String) throws {
-        _ = try send(request, flags: NLM_F_ACK, operation)
+    ///
+    /// - Parameter ignored: The `errno` values that count as success, because they mean that there is nothing to change.
+    mutating func execute(_ request: NetlinkMessageBuilder, _ operation: String, ignoring ignored: Int32...) throws {
+        do {
+            _ = try send(request, flags: NLM_F_ACK, operation)
+        } catch let error as SystemCallError where ignored.contains(error.number) {}
     }
 
     /// Sends one or more requests as an nftables transaction, and waits for the result.

@@ -14,40 +14,21 @@ package struct Route: Sendable, Hashable {
     /// The preferred source address.
     package var source: IPv4Address?
     /// The route's origin (`rtm_protocol`): 2 is the kernel, 3 is boot, 4 is static, and higher values are daemons.
-    package var origin: UInt8
+    package var origin = Self.byAdministrator
     /// `RTPROT_STATIC`
     package static let byAdministrator: UInt8 = 4
     /// The gateway counts as reachable on the link, whatever the routing table says (`RTNH_F_ONLINK`).
-    package var isOnLink: Bool
+    package var isOnLink = false
     /// The route's priority. Among routes to the same network, the lowest metric wins.
-    package var metric: UInt32
+    package var metric: UInt32 = 0
     /// The route's MTU in bytes, or nil to use the link's. Temporary values from path MTU discovery are ignored.
     package var mtu: UInt32?
     /// Packets are dropped, and their senders get an ICMP message (`RTN_UNREACHABLE`).
-    package var isUnreachable: Bool
+    package var isUnreachable = false
 
-    package init(
-        destination: IPv4Subnet,
-        gateway: IPv4Address? = nil,
-        link: Int32? = nil,
-        source: IPv4Address? = nil,
-        origin: UInt8 = Self.byAdministrator,
-        isOnLink: Bool = false,
-        metric: UInt32 = 0,
-        mtu: UInt32? = nil,
-        isUnreachable: Bool = false
-    ) {
-        self.destination = destination
-        self.gateway = gateway
-        self.link = link
-        self.source = source
-        self.origin = origin
-        self.isOnLink = isOnLink
-        self.metric = metric
-        self.mtu = mtu
-        self.isUnreachable = isUnreachable
-    }
+}
 
+extension Route {
     /// Returns nil for other address families, tables and route types.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWROUTE || message.header.type == RTM_DELROUTE else { return nil }

@@ -8,7 +8,7 @@ package import StellarCore
 /// ```
 /// Session methods block, so ``open(namespace:_:)`` runs the closure on one of the ``BlockingThreads``.
 package struct RouteSession {
-    private var session: NetlinkSession
+    var session: NetlinkSession
 
     init(_ socket: any NetlinkSocket) {
         session = NetlinkSession(socket)
@@ -41,21 +41,19 @@ package struct RouteSession {
     /// The interface of this name, or nil.
     package mutating func link(named name: String) throws -> Link? {
         try Self.checkName(name)
-        return try Self.missingAsNil { try Link(session.get(LinkRequest.get(name), "look up interface \(name)")) }
+        do {
+            return try Link(session.get(LinkRequest.get(name), "look up interface \(name)"))
+        } catch let error as SystemCallError where error.number == ENODEV || error.number == ENOENT {
+            return nil
+        }
     }
 
     /// Creates and returns a bridge, which starts down.
     package mutating func createBridge(_ name: String) throws -> Link {
         try Self.checkName(name)
         try session.execute(LinkRequest.createBridge(name), "create bridge \(name)")
-        return try existing(name)
-    }
-
-    /// Creates a veth pair.
-    package mutating func createVeth(_ name: String, peer: String) throws {
-        try Self.checkName(name)
-        try Self.checkName(peer)
-        try session.execute(LinkRequest.createVeth(name, peer: peer), "create veth pair \(name), \(peer)")
+        guard let bridge = try link(named: name) else { throw SystemCallError(ENODEV, "look up interface \(name)") }
+        return bridge
     }
 
     /// Creates a WireGuard device, which starts down.
@@ -66,12 +64,6 @@ package struct RouteSession {
 
     package mutating func setUp(_ link: Link, _ up: Bool = true) throws {
         try session.execute(LinkRequest.set(link.index, up: up), "set \(link.name) \(up ? "up" : "down")")
-    }
-
-    /// Attaches `link` to the bridge `master`, or detaches it if `master` is nil.
-    package mutating func setMaster(of link: Link, to master: Link?) throws {
-        let request = LinkRequest.set(link.index, master: master?.index ?? 0)
-        try session.execute(request, "set the master of \(link.name) to \(master?.name ?? "none")")
     }
 
     /// Sets the MAC address. A bridge then keeps it when its ports change.
@@ -106,11 +98,7 @@ package struct RouteSession {
 
     /// Deletes the interface if it exists. Deleting one end of a veth pair deletes both.
     package mutating func delete(_ link: Link) throws {
-        do {
-            try session.execute(LinkRequest.delete(link.index), "delete interface \(link.name)")
-        } catch let error as SystemCallError where error.number == ENODEV {
-            return
-        }
+        try session.execute(LinkRequest.delete(link.index), "delete interface \(link.name)", ignoring: ENODEV)
     }
 
     // MARK: Addresses
@@ -125,21 +113,17 @@ package struct RouteSession {
     /// Adds an address to the interface, unless it already has it.
     package mutating func addAddress(_ address: IPv4Address, prefixLength: Int, to link: Link) throws {
         let request = AddressRequest.add(.init(link: link.index, address: address, prefixLength: prefixLength))
-        do {
-            try session.execute(request, "add address \(address)/\(prefixLength) to \(link.name)")
-        } catch let error as SystemCallError where error.number == EEXIST {
-            return
-        }
+        try session.execute(request, "add address \(address)/\(prefixLength) to \(link.name)", ignoring: EEXIST)
     }
 
     /// Removes an address if it exists.
     package mutating func deleteAddress(_ address: InterfaceAddress) throws {
         let request = AddressRequest.delete(address)
-        do {
-            try session.execute(request, "delete address \(address.address)/\(address.prefixLength)")
-        } catch let error as SystemCallError where error.number == EADDRNOTAVAIL {
-            return
-        }
+        try session.execute(
+            request,
+            "delete address \(address.address)/\(address.prefixLength)",
+            ignoring: EADDRNOTAVAIL
+        )
     }
 
     // MARK: Routes
@@ -168,19 +152,10 @@ package struct RouteSession {
 
     /// Deletes the route if it exists.
     package mutating func deleteRoute(_ route: Route) throws {
-        do {
-            try session.execute(RouteRequest.delete(route), "delete route to \(route.destination)")
-        } catch let error as SystemCallError where error.number == ESRCH {
-            return
-        }
+        try session.execute(RouteRequest.delete(route), "delete route to \(route.destination)", ignoring: ESRCH)
     }
 
     // MARK: Names
-
-    private mutating func existing(_ name: String) throws -> Link {
-        guard let link = try link(named: name) else { throw SystemCallError(ENODEV, "look up interface \(name)") }
-        return link
-    }
 
     /// Refuses names that the kernel would refuse with a less clear error (`dev_valid_name`, net/core/dev.c).
     static func checkName(_ name: String) throws {
@@ -193,14 +168,6 @@ package struct RouteSession {
                 "invalid interface name \"\(name)\": use 1 to \(Link.maximumNameBytes) bytes "
                     + "without spaces, \"/\" or \":\""
             )
-        }
-    }
-
-    private static func missingAsNil<Result>(_ body: () throws -> Result?) throws -> Result? {
-        do {
-            return try body()
-        } catch let error as SystemCallError where error.number == ENODEV || error.number == ENOENT {
-            return nil
         }
     }
 }

@@ -21,16 +21,16 @@ extension Overlay {
         }
     }
 
-    /// The device of this name, or nil.
+    /// The WireGuard device, or nil.
     ///
     /// - Throws: `StellarError` if the interface has the wrong type.
-    func device(named name: String, in session: inout RouteSession) throws -> Link? {
-        guard let link = try session.link(named: name) else { return nil }
+    func device(in session: inout RouteSession) throws -> Link? {
+        guard let link = try session.link(named: wireguardName) else { return nil }
         // A device of wireguard-go is a TUN device.
         guard link.kind == "wireguard" || link.kind == "tun" else {
             throw StellarError(
                 .failedPrecondition,
-                "interface \(name) exists but is not a WireGuard device "
+                "interface \(wireguardName) exists but is not a WireGuard device "
                     + "(type: \(link.kind ?? "hardware")); rename or remove it"
             )
         }
@@ -39,7 +39,7 @@ extension Overlay {
 
     /// Removes the device and returns whether it existed. Removing a wireguard-go device makes its process exit.
     func removeDevice(in session: inout RouteSession) throws -> Bool {
-        guard let device = try device(named: wireguardName, in: &session) else { return false }
+        guard let device = try device(in: &session) else { return false }
         try session.delete(device)
         return true
     }

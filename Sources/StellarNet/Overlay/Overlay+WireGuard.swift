@@ -44,7 +44,7 @@ extension Overlay {
     /// - Throws: `StellarError`.
     package func setUpWireGuard(for node: String, port: UInt16) async throws -> WireGuardKey {
         let key = try await publicKey()
-        if try await RouteSession.open({ try device(named: wireguardName, in: &$0) }) == nil { try await makeDevice() }
+        if try await RouteSession.open({ try device(in: &$0) }) == nil { try await makeDevice() }
         let state = try await wireGuardState()
         let isOutdated = state.publicKey != key.description || state.port != port
         if isOutdated {
@@ -97,7 +97,7 @@ extension Overlay {
     }
 
     func wireGuardDevice(in session: inout RouteSession) throws -> Link {
-        guard let device = try device(named: wireguardName, in: &session) else {
+        guard let device = try device(in: &session) else {
             throw StellarError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
         }
         return device
@@ -122,9 +122,8 @@ extension Overlay {
 
     /// See ``WireGuardProcess/enlargeReceiveBuffer()``.
     private func enlargeReceiveBuffer() async throws {
-        let name = wireguardName
-        guard try await RouteSession.open({ try device(named: name, in: &$0) })?.kind == "tun",
-            let process = try await BlockingThreads.run({ WireGuardProcess(device: name) })
+        guard try await RouteSession.open({ try device(in: &$0) })?.kind == "tun",
+            let process = try await BlockingThreads.run({ WireGuardProcess(device: wireguardName) })
         else { return }
         for _ in 0..<Self.socketAttempts {
             if try await BlockingThreads.run({ process.enlargeReceiveBuffer() }) { return }

@@ -57,16 +57,6 @@ package struct Overlay: Sendable, Hashable {
         }
     }
 
-    /// Removes the routes with this source, and the device.
-    package func remove(source: IPv4Address) async throws {
-        try await RouteSession.open { session in
-            for route in try session.routes() where route.origin == OverlayState.origin && route.source == source {
-                try session.deleteRoute(route)
-            }
-            _ = try removeDevice(in: &session)
-        }
-    }
-
     /// Returns the interface that has `address`, or nil if no interface has it.
     package static func link(at address: IPv4Address) async throws -> Link? {
         try await RouteSession.open { session in

@@ -16,7 +16,7 @@ struct CNIResultTests {
                      {"version": "6", "interface": 2, "address": "fd00::2/64"}],
              "routes": [{"dst": "0.0.0.0/0", "gw": "172.16.0.1"}], "dns": {}}
             """
-        for version in ["0.3.0", "0.3.1", "0.4.0", "1.0.0"] {
+        for version in ["0.3.1", "0.4.0", "1.0.0"] {
             var text = named.replacing("\"0.3.1\"", with: "\"\(version)\"")
             if version == "1.0.0" { text = text.replacing("\"version\": \"4\", ", with: "") }
             let result = try CNIResult(text: text)
@@ -31,8 +31,6 @@ struct CNIResultTests {
             // The host's own interfaces do not count.
             #expect(result.address(of: "stellar0") == nil)
         }
-        let old = try CNIResult(text: #"{"cniVersion":"0.2.0","ip4":{"ip":"10.0.0.2/24","gateway":"10.0.0.1"}}"#)
-        #expect(old.address(of: "eth0")?.address == IPv4Address(10, 0, 0, 2))
     }
 
     @Test(arguments: [
@@ -78,9 +76,9 @@ struct CNIResultTests {
             .v0_4_0
         )
         let error = #expect(throws: StellarError.self) {
-            try CNIPlugin.commonVersion(of: [("a", [.v0_1_0, .v0_2_0]), ("b", [.v1_0_0])])
+            try CNIPlugin.commonVersion(of: [("a", [.v0_3_1, .v0_4_0]), ("b", [.v1_0_0])])
         }
-        #expect(error?.message.contains("a: 0.1.0, 0.2.0; b: 1.0.0") == true)
+        #expect(error?.message.contains("a: 0.3.1, 0.4.0; b: 1.0.0") == true)
     }
 
     @Test func mountTableDecodes() {

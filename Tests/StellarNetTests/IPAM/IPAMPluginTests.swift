@@ -16,8 +16,8 @@ private func parse(_ text: String = netconf, _ changes: [String: String?] = [:])
     return try IPAMPluginRequest.parse(environment: variables) { Array(text.utf8) }
 }
 
-private func failure(_ body: () throws -> IPAMPluginRequest) -> IPAMPluginFailure? {
-    #expect(throws: IPAMPluginFailure.self) { try body() }
+private func failure(_ body: () throws -> IPAMPluginRequest) -> CNIPluginError? {
+    #expect(throws: CNIPluginError.self) { try body() }
 }
 
 /// Requests of the plugin, and what it does with them.
@@ -38,7 +38,8 @@ struct IPAMPluginTests {
             return
         }
         #expect(
-            failure { try parse(netconf, ["CNI_COMMAND": "GET"]) }?.text == #"{"code":100,"msg":"not implemented"}"#
+            failure { try parse(netconf, ["CNI_COMMAND": "GET"]) }?.text
+                == #"{"code":100,"msg":"unknown CNI_COMMAND: GET"}"#
         )
         #expect(failure { try parse(netconf, ["CNI_COMMAND": "FLY"]) }?.message == "unknown CNI_COMMAND: FLY")
         #expect(failure { try parse(netconf, ["CNI_COMMAND": "CHECK"]) }?.code == 1)
@@ -52,10 +53,16 @@ struct IPAMPluginTests {
 
     @Test(arguments: [
         (#"{"cniVersion":"0.3.1","name":"s"}"#, 100, "IPAM config missing 'ipam' key"),
-        (#"{"name":"s","ipam":{}}"#, 100, "IPAM config must have node_name and socket"),
-        (#"{"name":"s","ipam":{"node_name":"n"}}"#, 100, "IPAM config must have node_name and socket"),
-        (#"{"name":"s","ipam":{"socket":"n"}}"#, 100, "IPAM config must have node_name and socket"),
-        (#"{"name":"","ipam":{"node_name":"n","socket":"p"}}"#, 100, "missing network name"),
+        (#"{"cniVersion":"1.0.0","name":"s","ipam":{}}"#, 100, "IPAM config must have node_name and socket"),
+        (
+            #"{"cniVersion":"1.0.0","name":"s","ipam":{"node_name":"n"}}"#, 100,
+            "IPAM config must have node_name and socket"
+        ),
+        (
+            #"{"cniVersion":"1.0.0","name":"s","ipam":{"socket":"n"}}"#, 100,
+            "IPAM config must have node_name and socket"
+        ),
+        (#"{"cniVersion":"1.0.0","name":"","ipam":{"node_name":"n","socket":"p"}}"#, 100, "missing network name"),
         (#"{"cniVersion":"2.0.0","name":"s"}"#, 1, "incompatible CNI versions"),
     ])
     func invalidConfigurationsAreReported(text: String, code: Int, message: String) {
@@ -89,7 +96,6 @@ struct IPAMPluginTests {
             """
         )
         try expectValue(text(.v1_0_0)) { $0.contains("{ \"address\"") }
-        try expectValue(text(.v0_2_0)) { $0.contains(#""ip": "172.16.0.2/22""#) }
         for version in CNIVersion.allCases {
             try expectEqual(CNIResult(text: text(version)).addresses.first?.address, IPv4Address(172, 16, 0, 2))
         }
@@ -97,7 +103,7 @@ struct IPAMPluginTests {
 
     @Test func responsesOfTheDaemonAreChecked() {
         func message(_ address: String, _ subnet: String) -> String? {
-            #expect(throws: IPAMPluginFailure.self) {
+            #expect(throws: CNIPluginError.self) {
                 try IPAMPluginResult(version: .v0_3_1, address: address, subnet: subnet, nodeID: "n1")
             }?.message
         }
@@ -110,7 +116,7 @@ struct IPAMPluginTests {
     @Test func versionPrintsTheSupportedVersions() {
         #expect(
             IPAMPluginResult.versionText
-                == #"{"cniVersion":"1.0.0","supportedVersions":["0.1.0","0.2.0","0.3.0","0.3.1","0.4.0","1.0.0"]}"#
+                == #"{"cniVersion":"1.0.0","supportedVersions":["0.3.1","0.4.0","1.0.0"]}"#
                 + "\n"
         )
     }

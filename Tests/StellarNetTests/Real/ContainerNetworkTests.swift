@@ -242,7 +242,7 @@ struct ContainerNetworkTests {
             await #expect(throws: StellarError.self) { try await network.attach("full") }
             await #expect(throws: StellarError.self) { try await network.attach("web", loopbackOnly: true) }
             try await expectEqual(network.attachedIDs(), ["web"])
-            try await NetworkNamespace.delete(at: web.namespacePath)
+            try NetworkNamespace.delete(at: web.namespacePath)
             try await expectEqual(network.attach("web"), web)
             try await network.teardown()
             try await expectEqual(network.attach("after").address, web.address)
@@ -301,7 +301,7 @@ struct ContainerNetworkTests {
     @Test func detachWorksWithoutTheNamespace() async throws {
         try await withNetwork { fixture in
             let attachment = try await fixture.network.attach("lost")
-            try await NetworkNamespace.delete(at: attachment.namespacePath)
+            try NetworkNamespace.delete(at: attachment.namespacePath)
             #expect(try await !fixture.network.check("lost"))
             try await fixture.network.detach("lost")
         }
@@ -310,7 +310,7 @@ struct ContainerNetworkTests {
     @Test func attachRestoresADeletedNamespaceWithTheSameAddress() async throws {
         try await withNetwork { fixture in
             let first = try await fixture.network.attach("again")
-            try await NetworkNamespace.delete(at: first.namespacePath)
+            try NetworkNamespace.delete(at: first.namespacePath)
             let second = try await fixture.network.attach("again")
             #expect(second == first)
             #expect(try await fixture.network.check("again"))

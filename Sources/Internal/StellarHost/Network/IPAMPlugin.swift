@@ -23,7 +23,7 @@ package enum IPAMPlugin {
         do {
             return try FileBytes.readAll(STDIN_FILENO, limit: maximumInputBytes)
         } catch {
-            throw IPAMPluginFailure("cannot read the network configuration: \(error)")
+            throw CNIPluginError("cannot read the network configuration: \(error)")
         }
     }
 
@@ -52,7 +52,7 @@ package enum IPAMPlugin {
                 options: RPCCallOptions(timeout: deadline)
             )
         } catch let error as RPCError {
-            throw IPAMPluginFailure("\(method.path): \(error)")
+            throw CNIPluginError("\(method.path): \(error)")
         }
     }
 
@@ -109,10 +109,10 @@ package enum IPAMPlugin {
         case .check(let target):
             let held = try await address(connect(target), of: target)
             guard !held.isEmpty else {
-                throw IPAMPluginFailure("container \(target.containerID) has no IP address on node \(target.nodeID)")
+                throw CNIPluginError("container \(target.containerID) has no IP address on node \(target.nodeID)")
             }
             if let previous = target.previous, !previous.contains(where: { $0.description == held }) {
-                throw IPAMPluginFailure(
+                throw CNIPluginError(
                     "container \(target.containerID) has \(held), which is not the address that ADD assigned"
                 )
             }
@@ -123,7 +123,7 @@ package enum IPAMPlugin {
             do {
                 held = try await address(client, of: target)
                 // why: the plugin's text
-            } catch let error as IPAMPluginFailure where error.message.contains("NOT_FOUND") {
+            } catch let error as CNIPluginError where error.message.contains("NOT_FOUND") {
                 return ""
             }
             guard !held.isEmpty else { return "" }
@@ -144,10 +144,10 @@ package enum IPAMPlugin {
     private static func outcome(_ body: () async throws -> String) async -> (text: String, status: Int32) {
         do {
             return (try await body(), 0)
-        } catch let failure as IPAMPluginFailure {
+        } catch let failure as CNIPluginError {
             return (failure.text + "\n", 1)
         } catch {
-            return (IPAMPluginFailure("\(error)").text + "\n", 1)
+            return (CNIPluginError("\(error)").text + "\n", 1)
         }
     }
 
