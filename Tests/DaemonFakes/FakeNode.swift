@@ -53,8 +53,10 @@ struct FakeNode: Sendable {
             let ips = try Buckets(connection).entries(in: StoreBucket.network, prefix: "ips.").map {
                 "address \($0.key)"
             }
-            let apps = try Entries(connection).all()
-                .filter { $0.bucket == StoreBucket.apps && $0.value != nil }.map { "app \($0.key)" }
+            var apps: [String] = []
+            try Entries(connection).each { entry, _ in
+                if entry.key.bucket == StoreBucket.apps, !entry.isTombstone { apps.append("app \(entry.key.key)") }
+            }
             let journal = try Journal(connection).entries().map { "journal \($0.subject) \($0.operation)" }
             return ips + apps + journal
         }

@@ -44,15 +44,15 @@ struct BucketsTests {
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { connection in
             let journal = Journal(connection)
-            try journal.begin(Journal.Entry(subject: "b.web.0", operation: "create", detail: [1]))
+            try journal.begin(Journal.Entry(subject: "b.web.0", operation: "create"))
             try journal.begin(Journal.Entry(subject: "a.web.0", operation: "create"))
-            try journal.begin(Journal.Entry(subject: "b.web.0", operation: "delete", detail: [2]))
+            try journal.begin(Journal.Entry(subject: "b.web.0", operation: "delete"))
         }
         try await expectEqual(
             database.read { try Journal($0).entries() },
             [
                 Journal.Entry(subject: "a.web.0", operation: "create"),
-                Journal.Entry(subject: "b.web.0", operation: "delete", detail: [2]),
+                Journal.Entry(subject: "b.web.0", operation: "delete"),
             ]
         )
         try await database.write { connection in

@@ -19,8 +19,8 @@ struct StoreEncryptionTests {
             try await store.write([StoreChange("b", "visible-key", Self.secret), StoreChange("b", "empty", [])])
             try await store.write([StoreChange("b", "deleted", Self.secret)])
             try await store.write([StoreChange("b", "deleted", nil)])
-            let row = Entries.Row(bucket: "b", key: "held", value: Self.secret, stamp: 7, origin: "other")
-            try await database.write { try Entries($0).put(Entries.Quarantined(row: row, reason: "perhapsDeleted")) }
+            let held = StoreEntry(StoreKey("b", "held"), Self.secret, stamp: StoreStamp(rawValue: 7), origin: "other")
+            try await database.write { try Entries($0).quarantine(held, reason: "perhapsDeleted") }
             try await body(directory, store)
             await database.close()
         }

@@ -82,11 +82,6 @@ package actor Database {
     /// Retries transactions that fail on a full disk, for as long as `reserve` releases space.
     package func use(_ reserve: DiskReserve) { self.reserve = reserve }
 
-    /// The keys that encrypt this database.
-    package var keys: StorageKeys {
-        get throws { try opened().keys }
-    }
-
     /// Adds a new key, and calls `reencrypt` in a transaction to write every encrypted value again.
     ///
     /// The earlier keys stay in the key file, so a failure or a crash at any point leaves every row readable.

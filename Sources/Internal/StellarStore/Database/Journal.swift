@@ -10,14 +10,11 @@ package struct Journal {
         package var subject: String
         /// The name of the operation.
         package var operation: String
-        /// The data needed to finish or undo the operation.
-        package var detail: [UInt8]
 
         /// Creates an entry.
-        package init(subject: String, operation: String, detail: [UInt8] = []) {
+        package init(subject: String, operation: String) {
             self.subject = subject
             self.operation = operation
-            self.detail = detail
         }
     }
 
@@ -31,13 +28,9 @@ package struct Journal {
     /// Writes an entry, replacing any earlier one with the same subject.
     package func begin(_ entry: Entry) throws {
         try connection.execute(
-            """
-            INSERT INTO journal VALUES (?1, ?2, ?3)
-            ON CONFLICT (subject) DO UPDATE SET operation = excluded.operation, detail = excluded.detail
-            """,
+            "INSERT INTO journal VALUES (?1, ?2) ON CONFLICT (subject) DO UPDATE SET operation = excluded.operation",
             .text(entry.subject),
-            .text(entry.operation),
-            .blob(entry.detail)
+            .text(entry.operation)
         )
     }
 
@@ -48,11 +41,11 @@ package struct Journal {
 
     /// Returns all entries, sorted by subject.
     package func entries() throws -> [Entry] {
-        try connection.rows("SELECT subject, operation, detail FROM journal ORDER BY subject").compactMap { row in
-            guard row.count == 3, case .text(let subject) = row[0], case .text(let operation) = row[1],
-                case .blob(let detail) = row[2]
-            else { return nil }
-            return Entry(subject: subject, operation: operation, detail: detail)
+        try connection.rows("SELECT subject, operation FROM journal ORDER BY subject").compactMap { row in
+            guard row.count == 2, case .text(let subject) = row[0], case .text(let operation) = row[1] else {
+                return nil
+            }
+            return Entry(subject: subject, operation: operation)
         }
     }
 }

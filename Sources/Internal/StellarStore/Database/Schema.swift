@@ -85,10 +85,6 @@ package struct Schema: Sendable {
             bucket TEXT NOT NULL, key TEXT NOT NULL, value BLOB NOT NULL, PRIMARY KEY (bucket, key)
         ) WITHOUT ROWID
         """,
-        """
-        CREATE TABLE journal (
-            subject TEXT NOT NULL PRIMARY KEY, operation TEXT NOT NULL, detail BLOB NOT NULL
-        ) WITHOUT ROWID
-        """,
+        "CREATE TABLE journal (subject TEXT NOT NULL PRIMARY KEY, operation TEXT NOT NULL) WITHOUT ROWID",
     ]
 }

@@ -1,27 +1,25 @@
 /// An error from the local database.
 package struct StorageError: Error, Sendable, CustomStringConvertible {
-    /// The kind of failure. New kinds may be added.
-    package struct Code: Sendable, Hashable {
-        private let name: String
+    package enum Code: Sendable {
 
         /// The file cannot be opened or created.
-        package static let cannotOpen = Code(name: "cannotOpen")
+        case cannotOpen
         /// The file is not a database, or a damaged one.
-        package static let corrupt = Code(name: "corrupt")
+        case corrupt
         /// The file was written by an earlier version.
-        package static let olderSchema = Code(name: "olderSchema")
+        case olderSchema
         /// The file was written by a later version.
-        package static let newerSchema = Code(name: "newerSchema")
+        case newerSchema
         /// The encryption key is missing, unreadable or wrong.
-        package static let key = Code(name: "key")
+        case key
         /// No space left on the device.
-        package static let full = Code(name: "full")
+        case full
         /// The database is closed.
-        package static let closed = Code(name: "closed")
+        case closed
         /// A statement failed.
-        package static let statement = Code(name: "statement")
+        case statement
         /// The database's thread could not be started.
-        package static let thread = Code(name: "thread")
+        case thread
     }
 
     /// The kind of failure.

@@ -24,7 +24,7 @@ extension ReplicatedStore {
         let damaged = try await database.read { connection in
             var keys: [StoreKey] = []
             try Entries(connection).each { row, isDamaged in
-                if isDamaged { keys.append(StoreKey(row.bucket, row.key)) }
+                if isDamaged { keys.append(row.key) }
             }
             return keys
         }
@@ -33,9 +33,9 @@ extension ReplicatedStore {
         try await write([]) { connection in
             for key in damaged {
                 if let entry = self.entry(key.bucket, key.key) {
-                    try Entries(connection).put(Entries.Row(entry))
+                    try Entries(connection).put(entry)
                 } else {
-                    try Entries(connection).remove(bucket: key.bucket, key: key.key)
+                    try Entries(connection).remove(key)
                 }
             }
         }

@@ -66,9 +66,6 @@ package struct StoreExchange: Sendable {
         digest = machine.contents.digest
     }
 
-    /// The other node's name, after its hello.
-    package var peer: String? { theirs?.node }
-
     // MARK: Events
 
     /// Starts the exchange once the stream is open.

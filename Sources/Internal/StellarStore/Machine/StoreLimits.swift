@@ -1,6 +1,6 @@
 /// The store's size limits.
 package enum StoreLimits {
-    /// The maximum length of a bucket name in bytes. Buckets are named after services.
+    /// The maximum length of a bucket name in bytes.
     package static let bucket = 255
     /// The maximum length of a key in bytes: two 253-byte names with room to spare.
     package static let key = 1 << 10

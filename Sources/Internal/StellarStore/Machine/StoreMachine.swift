@@ -151,9 +151,6 @@ package struct StoreMachine: Sendable {
         contents.entries(bucket, prefix: prefix)
     }
 
-    /// The sorted names of the buckets that have live entries.
-    package var buckets: [String] { contents.bucketNames }
-
     /// All entries including tombstones, sorted by key.
     package var everything: [StoreEntry] { contents.all }
 

@@ -8,15 +8,11 @@ extension StoreImage {
         var entries: [StoreEntry] = []
         var damaged: [StoreEntry] = []
         try tables.each { row, isDamaged in
-            if isDamaged { damaged.append(StoreEntry(row)) } else { entries.append(StoreEntry(row)) }
+            if isDamaged { damaged.append(row) } else { entries.append(row) }
         }
-        var vector = VersionVector()
-        var purged = VersionVector()
-        for origin in try tables.origins() {
-            if let seen = origin.seen { vector[origin.name] = StoreStamp(rawValue: seen) }
-            if let stamp = origin.purged { purged[origin.name] = StoreStamp(rawValue: stamp) }
-        }
-        let latest = max(vector.greatest, purged.greatest)
+        let progress = try tables.progress()
+        var vector = progress.seen
+        let latest = max(vector.greatest, progress.purged.greatest)
         for entry in damaged {
             undecodable.append("\(entry.key.key) in \(entry.key.bucket) is damaged on disk")
             // Keep the entry until another node sends an intact copy. Give it the lowest stamp, because its own may be
@@ -25,18 +21,13 @@ extension StoreImage {
             entries.append(StoreEntry(entry.key, entry.value, stamp: first, origin: entry.origin))
             vector[entry.origin] = .zero
         }
-        let members = try tables.members().map { member in
-            StoreMember(name: member.name, lostSince: member.lostSince.map { .milliseconds(Int64(clamping: $0)) })
-        }
         var quarantined: [StoreQuarantined] = []
-        for item in try tables.quarantined() {
-            guard let reason = StoreQuarantineReason(rawValue: item.reason) else {
-                undecodable.append(
-                    "\(item.row.key) in \(item.row.bucket): unknown quarantine reason \"\(item.reason)\""
-                )
+        for (entry, text) in try tables.quarantined() {
+            guard let reason = StoreQuarantineReason(rawValue: text) else {
+                undecodable.append("\(entry.key.key) in \(entry.key.bucket): unknown quarantine reason \"\(text)\"")
                 continue
             }
-            quarantined.append(StoreQuarantined(StoreEntry(item.row), reason))
+            quarantined.append(StoreQuarantined(entry, reason))
         }
         var ages = StoreAges()
         if let bytes = try Buckets(connection).value(StoreAges.key, in: StoreBucket.store) {
@@ -49,8 +40,8 @@ extension StoreImage {
         let image = StoreImage(
             entries: entries,
             vector: vector,
-            purged: purged,
-            members: members,
+            purged: progress.purged,
+            members: try tables.members(),
             quarantined: quarantined,
             ages: ages,
             latest: latest
@@ -63,26 +54,15 @@ extension StoreTransaction {
     /// Writes all changes within a SQLite transaction.
     func put(_ connection: Connection) throws {
         let tables = Entries(connection)
-        for entry in upserts { try tables.put(Entries.Row(entry)) }
-        for key in removals { try tables.remove(bucket: key.bucket, key: key.key) }
-        for (origin, stamp) in vector {
-            try tables.set(Entries.Origin(name: origin, seen: stamp.rawValue, purged: nil))
-        }
-        for (origin, stamp) in purged {
-            try tables.set(Entries.Origin(name: origin, seen: nil, purged: stamp.rawValue))
-        }
+        for entry in upserts { try tables.put(entry) }
+        for key in removals { try tables.remove(key) }
+        for (origin, stamp) in vector { try tables.setProgress(of: origin, seen: stamp) }
+        for (origin, stamp) in purged { try tables.setProgress(of: origin, purged: stamp) }
         for (name, member) in members {
-            if let member {
-                try tables.set(Entries.Member(name: name, lostSince: member.lostSince?.wholeMilliseconds))
-            } else {
-                try tables.removeMember(name)
-            }
+            if let member { try tables.put(member) } else { try tables.removeMember(name) }
         }
-        for item in quarantined {
-            let row = Entries.Row(item.entry)
-            try tables.put(Entries.Quarantined(row: row, reason: item.reason.rawValue))
-        }
-        for item in released { try tables.removeQuarantined(Entries.Row(item.entry)) }
+        for item in quarantined { try tables.quarantine(item.entry, reason: item.reason.rawValue) }
+        for item in released { try tables.removeQuarantined(item.entry) }
         if let ages { try Buckets(connection).set(StoreAges.key, in: StoreBucket.store, to: ages.encoded()) }
     }
 }
@@ -90,27 +70,4 @@ extension StoreTransaction {
 extension StoreAges {
     /// The key of the ages in a local bucket.
     fileprivate static let key = "ages"
-}
-
-extension Entries.Row {
-    init(_ entry: StoreEntry) {
-        self.init(
-            bucket: entry.key.bucket,
-            key: entry.key.key,
-            value: entry.value,
-            stamp: entry.stamp.rawValue,
-            origin: entry.origin
-        )
-    }
-}
-
-extension StoreEntry {
-    init(_ row: Entries.Row) {
-        self.init(
-            StoreKey(row.bucket, row.key),
-            row.value,
-            stamp: StoreStamp(rawValue: row.stamp),
-            origin: row.origin
-        )
-    }
 }
