@@ -25,7 +25,7 @@ import time
 TICK = os.sysconf("SC_CLK_TCK")
 LIMIT = 300
 # The store bucket of custom DNS records, whose keys are their names.
-BUCKET = "stellar.v1.services.nameserver"
+BUCKET = "stellar.v1.nameserver"
 DOMAIN = ".bench.test"
 
 

@@ -9,6 +9,13 @@ import Testing
         StoreEntry(change.key, change.value, stamp: StoreStamp(rawValue: 1), origin: "a")
     }
 
+    @Test func backupsLeaveOutTheirOwnCredentials() {
+        #expect(!Tables.isBackedUp(Tables.backupSettings.storeKey(.only)))
+        #expect(!Tables.isBackedUp(Tables.generatedBackupPassword.storeKey(.only)))
+        #expect(Tables.isBackedUp(Tables.backupPreferences.storeKey(.only)))
+        #expect(Tables.isBackedUp(Tables.credentials.storeKey("admin/alice/0")))
+    }
+
     @Test func noTableCanReadTheRecordsOfAnother() {
         for (index, table) in Tables.all.enumerated() {
             for other in Tables.all[(index + 1)...] where other.bucket == table.bucket {

@@ -41,7 +41,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     ip -4 route show proto 83 2> /dev/null | grep -F " src ${gateway:-none} " | each route
 
     if [ -f "$data/stellar.db" ] && command -v sqlite3 > /dev/null; then
-        sqlite3 "$data/stellar.db" "select bucket || '/' || key from buckets where bucket = 'stellar.v1.services.network' and key like 'ips.%' and key not like '%.service:%'" 2> /dev/null | each ip
+        sqlite3 "$data/stellar.db" "select bucket || '/' || key from buckets where bucket = 'stellar.v1.network' and key like 'ips.%' and key not like '%.service:%'" 2> /dev/null | each ip
         sqlite3 "$data/stellar.db" "select count(*) from journal having count(*) > 0" 2> /dev/null | each journal
     fi
 } | sort

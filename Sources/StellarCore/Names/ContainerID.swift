@@ -52,6 +52,14 @@ extension ContainerID: Comparable {
     }
 }
 
+extension ContainerID: CodingKeyRepresentable {
+    /// Parses a dictionary key. Returns `nil` if it is not a valid ID.
+    public init?(codingKey: some CodingKey) { self.init(codingKey.stringValue) }
+
+    /// The ``description`` as a key, so that a dictionary with IDs as its keys is encoded as an object.
+    public var codingKey: any CodingKey { description.codingKey }
+}
+
 extension ContainerID: Codable {
     /// Decodes an ID from a string. Throws `DecodingError` if the string is not a valid ID.
     public init(from decoder: any Decoder) throws {

@@ -485,8 +485,8 @@ struct AppExplainer {
         case .lost:
             let stays = move.isOver || desired.app.service(named: id.service)?.onReturn == .keepReplacement
             let since = move.failedSince.map { ": unavailable since \(time($0, now))" } ?? ""
-            let version = RevisionIDs(picture.store).id(for: move.base)
-            let decision = move.base.isEmpty ? "" : "; rescheduled by \(move.driver), for version \(version)"
+            let version = RevisionIDs(picture.store).id(for: move.releaseHash)
+            let decision = move.releaseHash.isEmpty ? "" : "; rescheduled by \(move.driver), for version \(version)"
             let back = stays ? "" : " It moves back when \(move.from) recovers."
             return ["\(start), because \(move.from) failed\(since)\(decision).\(back)"]
         case .drained: return ["\(start), because \(move.from) is being drained."]

@@ -30,8 +30,8 @@ package struct Move: Sendable, Hashable, Codable {
     package var driver = ""
     /// When the failed node was last seen, in seconds since 1970.
     package var failedSince: Int64?
-    /// The app's revision (``Release/hash``) when the rescheduler started the move.
-    package var base = ""
+    /// The app's ``Release/hash`` when the rescheduler started the move.
+    package var releaseHash = ""
     /// The nodes that were already tried as the target of this move and could not run the replica.
     package var tried: Set<String> = []
 

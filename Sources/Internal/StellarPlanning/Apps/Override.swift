@@ -67,9 +67,9 @@ package struct OverrideRecord: StoredValue {
     fileprivate var appCreatedAt: Int64
     fileprivate var appRecreatedAfter: StoreStamp?
     fileprivate var wasPrivileged: Bool
-    /// The nodes of the service's replicas, by replica number. They are valid only for the service's ``settings``.
+    /// The nodes of the service's replicas, by replica number. They are valid only for the service's ``settingsHash``.
     fileprivate var nodes: [Int: String] = [:]
-    fileprivate var settings: String?
+    fileprivate var settingsHash: String?
     fileprivate var scheduledSince: Int64?
 
     /// - Parameter desired: the app's state after the change.
@@ -79,7 +79,7 @@ package struct OverrideRecord: StoredValue {
         appRecreatedAfter = desired.recreatedAfter
         wasPrivileged = desired.isPrivileged
         guard let service = override.change.service else { return }
-        settings = desired.settings(of: service)
+        settingsHash = desired.settingsHash(of: service)
         scheduledSince = desired.scheduledSince[service]
         for id in desired.placedReplicas(of: service) { nodes[id.replica] = desired.assignment[id] }
     }
@@ -156,7 +156,7 @@ extension DesiredApp {
         assignment.entries.map(\.slot).filter { $0.service == service }.sorted()
     }
 
-    fileprivate func settings(of service: String) -> String? {
+    fileprivate func settingsHash(of service: String) -> String? {
         pinned.service(named: service).map(ReplicaPlacement.hash)
     }
 
@@ -221,7 +221,7 @@ extension DesiredApp {
             if let since = record.scheduledSince { scheduledSince[service] = since }
             // The stop that this record has replaced ended the service's moves.
             if case .start = change, stamp > written { moves = moves.filter { $0.key.service != service } }
-            let isValid = record.settings == settings(of: service)
+            let isValid = record.settingsHash == settingsHash(of: service)
             // A state that is newer than the record knows better where its own replicas run.
             var nodes = record.nodes
             for id in placedReplicas(of: service) where stamp < written && nodes[id.replica] != nil {

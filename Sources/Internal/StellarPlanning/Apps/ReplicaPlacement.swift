@@ -6,7 +6,7 @@ package struct ReplicaPlacement: StoredValue {
     package var node: String?
     package var move: Move?
     /// A hash of the service's settings when the node was chosen.
-    var service: String
+    var settingsHash: String
     /// The app's latest command when the node was chosen.
     package var command: AppVersion.Write
 
@@ -14,13 +14,13 @@ package struct ReplicaPlacement: StoredValue {
     package init(of id: ContainerID, in desired: DesiredApp, command: AppVersion.Write) {
         node = desired.assignment[id]
         move = desired.moves[id]
-        service = desired.placed.service(of: id).map(Self.hash) ?? ""
+        settingsHash = desired.placed.service(of: id).map(Self.hash) ?? ""
         self.command = command
     }
 
     /// Whether the service's settings are unchanged since this placement was chosen. If not, the placement is ignored and
     /// the rescheduler decides again.
-    package func applies(to current: Service) -> Bool { service == Self.hash(of: current) }
+    package func applies(to current: Service) -> Bool { settingsHash == Self.hash(of: current) }
 
     static func hash(of service: Service) -> String {
         Release.hash(of: App(name: "", services: [service]), [:])

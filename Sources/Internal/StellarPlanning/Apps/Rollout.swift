@@ -19,6 +19,14 @@ package struct Rollout: Sendable, Hashable, Codable {
         /// Services that are partly updated finish their update, except those in `failed`, which stay as they are.
         case stopping(DeployFailure, failed: Set<String>)
 
+        // Without these keys, the JSON would name each unlabeled value `_0`.
+        private enum UpdatingCodingKeys: String, CodingKey { case _0 = "update" }
+        private enum RollingBackCodingKeys: String, CodingKey { case _0 = "failure" }
+        private enum StoppingCodingKeys: String, CodingKey {
+            case _0 = "failure"
+            case failed
+        }
+
         package var failure: DeployFailure? {
             switch self {
             case .starting, .restoring, .updating: nil
@@ -43,6 +51,11 @@ package struct Rollout: Sendable, Hashable, Codable {
     package struct Source: Sendable, Hashable, Codable {
         package var release: Release
         package var slots: Set<ContainerID>
+
+        private enum CodingKeys: String, CodingKey {
+            case release
+            case slots = "replicas"
+        }
 
         package init(_ release: Release, slots: Set<ContainerID> = []) {
             self.release = release

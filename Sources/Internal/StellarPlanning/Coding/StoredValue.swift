@@ -17,7 +17,7 @@ extension StoredValue {
     }
 }
 
-/// JSON with sorted keys, so that equal values have equal bytes.
+/// JSON with sorted keys, so that equal values have equal bytes unless they contain a set.
 package enum StoredJSON {
     package static func encode(_ value: some Encodable) -> [UInt8] {
         let encoder = JSONEncoder()

@@ -260,7 +260,7 @@ package struct ReschedulePlanner {
             )
             move.driver = leader
             move.failedSince = condition(move.from).absence.map { now - $0.components.seconds }
-            move.base = app.release.hash
+            move.releaseHash = app.release.hash
             if app.moves[id]?.reason != .lost { app.moves[id] = move }
             app.assignment[id] = node
             budget -= 1

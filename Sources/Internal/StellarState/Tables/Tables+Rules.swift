@@ -5,9 +5,10 @@ package import StellarStore
 extension Tables {
     static func layout(of key: StoreKey) -> TableLayout? { all.first { $0.keyText(of: key) != nil } }
 
-    /// Whether a record belongs in an off-site backup. The storage's credentials and the nodes' database keys do not.
+    /// Whether a record belongs in an off-site backup. The store's own state does not, and neither do the records about
+    /// backups, which include the storage's credentials. The exception is ``backupPreferences``.
     package static func isBackedUp(_ key: StoreKey) -> Bool {
-        key.bucket != StoreBucket.store && !(key.bucket == StoreBucket.access && key.key.hasPrefix("backup-"))
+        ![StoreBucket.store, StoreBucket.backups].contains(key.bucket) || key == backupPreferences.storeKey(.only)
     }
 
     /// The writes that give a new cluster the records of a lost one, following each table's ``TableLayout/Rebuild`` rule.

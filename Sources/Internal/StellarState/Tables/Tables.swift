@@ -10,6 +10,8 @@ package import StellarStore
 /// A table needs no flag for encryption: the values of all tables are encrypted on disk and in backups. Keys are not, so
 /// never put a secret in a key.
 package enum Tables {
+    typealias Rebuild = TableLayout.Rebuild
+
     /// The layouts of all tables. `sctl cluster init --restore` and `sctl node remove` look up each table's rebuild rule
     /// and owner here.
     package static let all: [TableLayout] = [
@@ -39,28 +41,13 @@ package enum Tables {
     // `AppRecords` explains how the tables from `apps` to `placements` are merged into an app's desired state.
 
     /// Each app's current revision, which is the desired state written by its latest command. Keyed by app name.
-    package static let apps = Table<String, DesiredApp>(
-        bucket: StoreBucket.apps,
-        codec: .json
-    )
+    package static let apps = Table<String, DesiredApp>(bucket: StoreBucket.apps, codec: .json)
     /// By app and ``Override/Change/subject``.
-    package static let overrides = Table<NestedKey<String>, OverrideRecord>(
-        bucket: StoreBucket.overrides,
-        codec: .json
-    )
-    package static let rollouts = Table<RolloutStatusKey, DesiredApp>(
-        bucket: StoreBucket.rollouts,
-        codec: .json
-    )
+    package static let overrides = Table<NestedKey<String>, OverrideRecord>(bucket: StoreBucket.overrides, codec: .json)
+    package static let rollouts = Table<RolloutStatusKey, DesiredApp>(bucket: StoreBucket.rollouts, codec: .json)
     /// Each app's state after the most recent command that was reported to a user as successful. Keyed by app name.
-    package static let confirmed = Table<String, DesiredApp>(
-        bucket: StoreBucket.confirmed,
-        codec: .json
-    )
-    package static let placements = Table<ContainerID, ReplicaPlacement>(
-        bucket: StoreBucket.placements,
-        codec: .json
-    )
+    package static let confirmed = Table<String, DesiredApp>(bucket: StoreBucket.confirmed, codec: .json)
+    package static let placements = Table<ContainerID, ReplicaPlacement>(bucket: StoreBucket.placements, codec: .json)
     /// Recent revisions, by app, number and node.
     package static let history = Table<NestedKey<String>, Revision>(
         bucket: StoreBucket.history,
@@ -69,10 +56,7 @@ package enum Tables {
         rebuild: .fromChosenBackup
     )
     /// By app, time, index and node.
-    package static let removals = Table<NestedKey<String>, AppRemoval>(
-        bucket: StoreBucket.removals,
-        codec: .json
-    )
+    package static let removals = Table<NestedKey<String>, AppRemoval>(bucket: StoreBucket.removals, codec: .json)
     /// Uploaded files, by app and upload. The digest is in the value, because it would confirm a guess of the content.
     package static let files = Table<NestedKey<String>, StoredFile>(
         bucket: StoreBucket.files,
@@ -83,7 +67,7 @@ package enum Tables {
     /// The commands that are still pulling images, by node and app. The value type is a parameter because it is defined in
     /// the orchestrator module.
     package static func pendingCommands<Value: Codable>(of _: Value.Type) -> Table<NestedKey<String>, Value> {
-        nodeTable("commands/")
+        nodeTable("pending-commands/")
     }
 
     // MARK: Secrets
@@ -107,12 +91,7 @@ package enum Tables {
     )
 
     private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
-        Table(
-            bucket: StoreBucket.secrets,
-            prefix: prefix,
-            codec: codec,
-            rebuild: .fromChosenBackup
-        )
+        Table(bucket: StoreBucket.secrets, prefix: prefix, codec: codec, rebuild: .fromChosenBackup)
     }
 
     // MARK: Images
@@ -134,11 +113,11 @@ package enum Tables {
     // MARK: Nodes
 
     /// Each node's hardware. A tombstone here means that the node was forgotten.
-    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/", isCached: true)
+    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("capacity/", isCached: true)
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeGroups: Table<String, NodeGroupRecord> = nodeTable("group/", isCached: true)
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
-    package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("host-addresses/")
+    package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
     /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
@@ -149,7 +128,7 @@ package enum Tables {
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/", isCached: true)
     /// The container behind each address. Unlike ``replicas``, it includes job runs and containers that have yet to start.
-    static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("addresses/")
+    static let networkMembers: Table<NestedKey<IPv4Address>, NetworkMember> = nodeTable("network-members/")
     /// The tables that need no flush on any node, for `StoreConfiguration.lazyPrefixes`.
     package static let lazyPrefixes: [StoreKey] = [replicas.layout, networkMembers.layout].map {
         StoreKey($0.bucket, $0.prefix)
@@ -159,7 +138,7 @@ package enum Tables {
     /// schedule last ran.
     package static let jobRuns = Table<NestedKey<String>, JobRun>(
         bucket: StoreBucket.nodes,
-        prefix: "jobs/",
+        prefix: "job-runs/",
         codec: .json
     )
 
@@ -177,9 +156,9 @@ package enum Tables {
         isCached: true
     )
     package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/", isCached: true)
-    package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/", isCached: true)
+    package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("volume-trash/", isCached: true)
     /// The random id of each node's volume directory; see ``VolumeClaim/disk``.
-    package static let volumeDisks: Table<String, String> = nodeTable("disk/")
+    package static let volumeDisks: Table<String, String> = nodeTable("volume-disk/")
     /// The host paths that each app mounted before its latest command. The record outlives the app, as the data does.
     package static let hostPaths = Table<String, [HostPathUse]>(
         bucket: StoreBucket.nodes,
@@ -192,7 +171,7 @@ package enum Tables {
     /// The subnet that each node claims. Not restored, because a backup may come from a cluster with other nodes.
     package static let subnets = Table<String, IPv4Subnet>(
         bucket: StoreBucket.network,
-        prefix: "subnets.",
+        prefix: "subnets/",
         codec: .text,
         owner: .node
     )
@@ -206,15 +185,11 @@ package enum Tables {
     // MARK: Proxy
 
     /// Caddy's certificates and keys, by path in its storage. `SharedCertificates` encrypts them with the gossip key.
-    package static let proxyFiles = Table<String, [UInt8]>(
-        bucket: StoreBucket.proxy,
-        prefix: "files/",
-        codec: .bytes
-    )
+    package static let proxyFiles = Table<String, [UInt8]>(bucket: StoreBucket.proxy, prefix: "files/", codec: .bytes)
     /// Changes whenever the cluster's CA is replaced. The proxies then discard their CA for private host names.
     package static let proxyGeneration = Table<SingleKey, String>(
         bucket: StoreBucket.proxy,
-        prefix: "authority-generation",
+        prefix: "ca-generation",
         codec: .json,
         rebuild: .fromLatestBackup
     )
@@ -261,73 +236,73 @@ package enum Tables {
 
     private static func alertTable<Key, Value: Codable>(
         _ prefix: String,
-        rebuild: TableLayout.Rebuild = .never
+        rebuild: Rebuild = .never
     ) -> Table<Key, Value> {
         Table(bucket: StoreBucket.alerts, prefix: prefix, codec: .json, rebuild: rebuild)
     }
 
     // MARK: Backups
 
-    package static let backupSettings: Table<SingleKey, BackupSettings> = accessTable("backup-settings", codec: .json)
-    /// Its key does not start with `backup-`, because backups leave those records out.
-    package static let backupPreferences: Table<SingleKey, BackupPreferences> = accessTable(
-        "preferences/backups",
-        codec: .json,
+    package static let backupSettings: Table<SingleKey, BackupSettings> = backupTable("settings")
+    package static let backupPreferences: Table<SingleKey, BackupPreferences> = backupTable(
+        "preferences",
         rebuild: .fromLatestBackup
     )
     /// By ``BackupOutcome/Kind``.
-    package static let backupOutcomes: Table<String, BackupOutcome> = accessTable("backup-outcome/", codec: .json)
-    package static let volumeBackups: Table<VolumeID, VolumeBackup> = accessTable("backup-volume/", codec: .json)
+    package static let backupOutcomes: Table<String, BackupOutcome> = backupTable("outcomes/")
+    package static let volumeBackups: Table<VolumeID, VolumeBackup> = backupTable("volumes/")
     /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
-    package static let generatedBackupPassword: Table<SingleKey, String> = accessTable("backup-password", codec: .json)
-
-    package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = accessTable(
-        "backup-rebuild",
-        codec: .json
-    )
-
+    package static let generatedBackupPassword: Table<SingleKey, String> = backupTable("generated-password")
+    package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = backupTable("cluster-restore")
     /// By the node that found the record. Other nodes that it applies to need not reach the storage themselves.
-    package static let retirements: Table<String, FoundRetirement> = accessTable("backup-retired/", codec: .json)
+    package static let retirements: Table<String, FoundRetirement> = backupTable("retirements/")
     /// The backup location whose ``retirements`` an admin has overruled, by node.
-    package static let reinstatements: Table<String, String> = accessTable("backup-reinstated/", codec: .json)
+    package static let reinstatements: Table<String, String> = backupTable("reinstatements/")
+
+    private static func backupTable<Key, Value: Codable>(
+        _ prefix: String,
+        rebuild: Rebuild = .never
+    ) -> Table<Key, Value> {
+        Table(bucket: StoreBucket.backups, prefix: prefix, codec: .json, rebuild: rebuild)
+    }
 
     // MARK: Access
 
     /// The period in which hosts join without approval, by kind of window.
-    package static let admissionWindow: Table<String, AccessWindow> = accessTable("window/", codec: .json)
+    package static let admissionWindow: Table<String, AccessWindow> = accessTable("join-windows/", codec: .json)
     /// The tokens with which new hosts join the cluster, by token id.
-    package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
+    package static let joinTokens: Table<String, AccessToken> = accessTable("join-tokens/", codec: .json)
     /// The notice of each CA that was replaced, by its fingerprint.
     package static let replacedAuthorities: Table<String, AccessReplacedAuthority> = accessTable(
-        "replaced-ca/",
+        "replaced-cas/",
         codec: .json
     )
     /// The issued credentials, keyed by `ROLE/NAME/PREFIX`, where `PREFIX` is the start of the certificate's fingerprint.
     package static let credentials: Table<String, AccessCredential> = accessTable(
-        "credential/",
+        "credentials/",
         codec: .json,
         rebuild: .fromLatestBackup
     )
     /// The tokens of the HTTP gateway, by their SHA-256 in hexadecimal. The tokens themselves are not stored.
     package static let bearerTokens: Table<String, BearerToken> = accessTable(
-        "bearer/",
+        "bearer-tokens/",
         codec: .json,
         rebuild: .fromLatestBackup
     )
     /// The name of each revoked certificate's owner, by fingerprint.
     package static let revokedCertificates: Table<String, String> = accessTable(
-        "revoked/",
+        "revoked-certificates/",
         codec: .json,
         rebuild: .fromLatestBackup
     )
     /// Nodes that an operator removed from the cluster. The value is always true.
-    package static let removedNodes: Table<String, Bool> = accessTable("removed/", codec: .json)
+    package static let removedNodes: Table<String, Bool> = accessTable("removed-nodes/", codec: .json)
     /// The address at which an admin last reached each node over SSH. Any node may write another node's record.
     package static let sshAddresses: Table<String, String> = nodeTable("ssh/")
     /// When the gossip key was last changed, in seconds since 1970.
-    package static let gossipKeyTime: Table<SingleKey, Int64> = accessTable("gossip-key", codec: .json)
+    package static let gossipKeyTime: Table<SingleKey, Int64> = accessTable("gossip-key-time", codec: .json)
     /// The fingerprints of the gossip keys that recent rotations replaced, oldest first.
-    package static let retiredGossipKeys: Table<SingleKey, [String]> = accessTable("retired-keys", codec: .json)
+    package static let retiredGossipKeys: Table<SingleKey, [String]> = accessTable("retired-gossip-keys", codec: .json)
     /// The secret key of ``RevisionIDs``.
     static let revisionKey: Table<SingleKey, [UInt8]> = accessTable(
         "revision-key",
@@ -335,19 +310,11 @@ package enum Tables {
         rebuild: .fromLatestBackup
     )
 
-    /// Declares a table of access control records.
     private static func accessTable<Key, Value>(
         _ prefix: String,
         codec: TableCodec<Value>,
-        isCached: Bool = false,
-        rebuild: TableLayout.Rebuild = .never
+        rebuild: Rebuild = .never
     ) -> Table<Key, Value> {
-        Table(
-            bucket: StoreBucket.access,
-            prefix: prefix,
-            codec: codec,
-            isCached: isCached,
-            rebuild: rebuild
-        )
+        Table(bucket: StoreBucket.access, prefix: prefix, codec: codec, rebuild: rebuild)
     }
 }

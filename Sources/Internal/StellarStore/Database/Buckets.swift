@@ -1,7 +1,7 @@
 /// A key-value store with named buckets, used inside a transaction.
 ///
 ///     try await database.write { connection in
-///         try Buckets(connection).set("ips.node.app.web.0", in: "stellar.v1.services.network", to: bytes)
+///         try Buckets(connection).set("ips.node.app.web.0", in: "stellar.v1.network", to: bytes)
 ///     }
 package struct Buckets {
     /// A key and its value.

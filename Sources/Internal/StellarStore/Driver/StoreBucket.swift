@@ -1,6 +1,6 @@
 /// The bucket names.
 package enum StoreBucket {
-    package static let apps = "stellar.v1.services.application"
+    package static let apps = "stellar.v1.apps"
     /// The nodes of replicas that moved outside of a command or rollout.
     package static let placements = "stellar.v1.placements"
     /// What operators have decided about single services and secrets.
@@ -21,15 +21,19 @@ package enum StoreBucket {
     package static let secrets = "stellar.v1.secrets"
     /// The tags of pushed images, and the credentials of registries.
     package static let images = "stellar.v1.images"
-    package static let network = "stellar.v1.services.network"
-    package static let nameserver = "stellar.v1.services.nameserver"
+    /// The nodes' subnets. The local bucket of this name has this node's IP allocations.
+    package static let network = "stellar.v1.network"
+    /// The DNS records that users added.
+    package static let nameserver = "stellar.v1.nameserver"
     /// The certificates of the proxies, encrypted.
     package static let proxy = "stellar.v1.proxy"
     /// Cluster membership and client credentials.
     package static let access = "stellar.v1.access"
+    /// The settings and outcomes of backups.
+    package static let backups = "stellar.v1.backups"
     /// The receivers of alerts, and the alerts that were sent to them.
     package static let alerts = "stellar.v1.alerts"
-    /// The status that nodes report about themselves. Each key starts with the node's name.
+    /// The status and settings of nodes, and of the replicas and volumes on them.
     package static let nodes = "stellar.v1.nodes"
     /// The store's own state.
     package static let store = "stellar.v1.store"
