@@ -58,16 +58,10 @@ package struct SiteMessages {
         }
         var messages = Self(siteCount: siteCount)
         for (site, app, error) in errors {
-            for problem in StellarError(describing: error).problems { messages.add(problem, of: site, app: app) }
+            for problem in StellarError(of: error).problems { messages.add(problem, of: site, app: app) }
         }
-        let cause = StellarError(StellarError(describing: first).code, problems: messages.lines)
+        let cause = StellarError(StellarError(of: first).code, problems: messages.lines)
         throw first is RPCError ? RPCError(cause: cause) : cause
-    }
-}
-
-extension StellarError {
-    init(describing error: any Error) {
-        self = error as? StellarError ?? (error as? RPCError)?.cause ?? StellarError(.unknown, "\(error)")
     }
 }
 

@@ -225,7 +225,7 @@ public struct SitesDeployment: Sendable {
             switch result {
             case .success(let entry): prepared.append(entry)
             case .failure(let error) where error.mayBeNodeFailure && !target.nodes.contains(where: \.isAlive):
-                leftOut.append(SiteResult(site, .skipped, reason: StellarError(describing: error).message))
+                leftOut.append(SiteResult(site, .skipped, reason: StellarError(of: error).message))
             case .failure(let error): errors.append((site.name, site.app, error))
             }
         }

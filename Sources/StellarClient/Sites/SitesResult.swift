@@ -81,7 +81,7 @@ public struct SiteResult: ClusterResult {
             let outcome = Outcome(rawValue: error.outcome.rawValue) ?? .failed
             self.init(site, outcome, reason: error.description, result: error.result)
         } catch {
-            self.init(site, isOffline ? .skipped : .failed, reason: StellarError(describing: error).message)
+            self.init(site, isOffline ? .skipped : .failed, reason: StellarError(of: error).message)
         }
         await progress(.finished(self))
     }

@@ -2,7 +2,6 @@ import FoundationEssentials
 import Logging
 package import NIOCore
 import StellarCore
-import StellarRPC
 import StellarSystem
 import StellarTransfer
 import Synchronization
@@ -87,10 +86,7 @@ package final class LayerDeltas: Sendable {
         // Only a distant node uses rsync even without a base.
         let resumes = source.prefersRsync(hasBase: false)
         func isBrokenLink(_ error: any Error) -> Bool {
-            let code =
-                (error as? StellarError)?.code
-                ?? (error as? RPCError).flatMap { .init(rawValue: Int($0.code.rawValue)) }
-            return resumes && !isReceived && (Task.isCancelled || code == .unavailable || code == .deadlineExceeded)
+            resumes && !isReceived && (Task.isCancelled || StellarError(of: error).isOutage)
         }
         do {
             // The old layer, the new one, and containerd's copy, which is usually on the same disk.

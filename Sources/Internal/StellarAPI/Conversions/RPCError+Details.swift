@@ -64,3 +64,7 @@ extension RPCError {
         }
     }
 }
+
+extension RPCError: StellarErrorConvertible {
+    package var stellarError: StellarError { cause }
+}

@@ -1,7 +1,6 @@
 import StellarAPI
-package import StellarCore
+import StellarCore
 import StellarRPC
-import StellarState
 
 extension RPCError {
     /// Converts any daemon error to a gRPC status.
@@ -14,8 +13,4 @@ extension RPCError {
             self.init(cause: StellarError(of: error))
         }
     }
-}
-
-extension RPCError: StellarErrorConvertible {
-    package var stellarError: StellarError { cause }
 }
