@@ -32,7 +32,6 @@ final class FakeGossip: GossipBackend {
     func changes() -> any AsyncSequence & Sendable { AsyncStream<Void> { $0.finish() } }
     func peers() async -> [JoinAddress] { state.withLock { $0.peers } }
     func roundTrips() async -> [String: Duration] { state.withLock { $0.roundTrips } }
-    func problems() async -> [String] { [] }
     func doubt(_ name: String) async { state.withLock { $0.done.append("doubt \(name)") } }
     func leave() async { state.withLock { $0.done.append("leave") } }
 

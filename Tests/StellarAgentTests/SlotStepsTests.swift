@@ -52,7 +52,10 @@ import Testing
     /// running.
     @Test func interruptedStartCountsAsARun() throws {
         let ended = ObservedTask(pid: 7, status: .stopped, exitStatus: 3, exitedAt: 1003)
-        var status = SlotStatus(state: .creating, startedAt: 900, restarts: 4, endedPID: 6, restartsInARow: 1)
+        var status = SlotStatus(state: .creating, startedAt: 900)
+        status.restarts = 4
+        status.endedPID = 6
+        status.restartsInARow = 1
         let past = PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended)
         #expect(past.run == .seconds(3) && past.restartsInARow == 1 && past.restarts == 4)
         // The existing process is the previous one, so the next one never started.

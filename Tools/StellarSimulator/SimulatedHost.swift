@@ -222,7 +222,6 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
             files: self,
             processes: self,
             probes: self,
-            puller: ImagePuller(runtime: self),
             sandbox: self,
             clock: clock
         )

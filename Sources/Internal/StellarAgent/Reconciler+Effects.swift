@@ -210,10 +210,7 @@ extension Reconciler {
             container?.specification == SpecificationHash(of: slot.service)
         {
             do { try await runner.runtime.relabel(slot, replacing: old) } catch {
-                logger.warning(
-                    "cannot change labels",
-                    metadata: ["replica": "\(slot.id)", "reason": "\(StellarError(of: error).message)"]
-                )
+                logger.warning("cannot change labels", cause: error, metadata: ["replica": "\(slot.id)"])
             }
         }
         var observation = SlotObservation(container: container)

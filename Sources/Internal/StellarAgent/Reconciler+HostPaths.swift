@@ -30,10 +30,7 @@ extension Reconciler {
         do {
             try await runner.files.recordHostPaths(paths, for: user(app))
         } catch {
-            logger.warning(
-                "cannot record the use of a host path",
-                metadata: ["app": "\(app)", "reason": "\(StellarError(of: error).message)"]
-            )
+            logger.warning("cannot record the use of a host path", cause: error, metadata: ["app": "\(app)"])
         }
     }
 

@@ -38,9 +38,7 @@ extension Reconciler {
                 guard await !request([id], { _ in }, { $0.requestRemoval($1) }).isEmpty else { continue }
             }
             guard try await runner.runtime.container(id)?.task?.isAlive == true else { continue }
-            var failure = SlotFailure(id: slot.id, code: .failedPrecondition, reason: "\(id) has not stopped yet")
-            failure.isWaiting = true
-            throw failure
+            throw SlotFailure(id: slot.id, code: .failedPrecondition, reason: "\(id) has not stopped yet").waiting
         }
     }
 

@@ -33,14 +33,6 @@ extension Reconciler {
         reconcile(observed)
     }
 
-    /// Whether this node has inspected its host and received the other nodes' records.
-    package var knowsApps: Bool {
-        get async {
-            guard isRecovered, store.hasSynced else { return false }
-            return await !awaitsOthers()
-        }
-    }
-
     /// Waits for the first sync with other nodes, so that the caller does not act on outdated records. Returns at the latest
     /// `limit` after daemon startup.
     package nonisolated func receiveRecords(within limit: Duration = commandLimit) async {
@@ -97,10 +89,7 @@ extension Reconciler {
             try await clock.sleep(for: .milliseconds(20))
             try await readAddress(of: id, tries: tries - 1)
         } catch {
-            logger.warning(
-                "cannot read a container's address",
-                metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"]
-            )
+            logger.warning("cannot read a container's address", cause: error, metadata: ["id": "\(id)"])
         }
     }
 
@@ -143,10 +132,7 @@ extension Reconciler {
             return true
         } catch {
             guard !Task.isCancelled else { return true }
-            logger.warning(
-                "cannot remove a container; retrying",
-                metadata: ["id": "\(id)", "reason": "\(StellarError(of: error).message)"]
-            )
+            logger.warning("cannot remove a container; retrying", cause: error, metadata: ["id": "\(id)"])
             return false
         }
     }
@@ -158,10 +144,7 @@ extension Reconciler {
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description) + runContainers))
         } catch {
-            logger.warning(
-                "cannot clean up orphaned resources",
-                metadata: ["reason": "\(StellarError(of: error).message)"]
-            )
+            logger.warning("cannot clean up orphaned resources", cause: error)
         }
         for thing in swept { logger.info("removed an orphaned resource", metadata: ["what": "\(thing)"]) }
     }

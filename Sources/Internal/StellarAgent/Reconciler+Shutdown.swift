@@ -49,8 +49,6 @@ extension Reconciler {
     /// During a shutdown, throws a `SlotFailure` that shows the container as waiting.
     func checkNotShuttingDown(_ id: ContainerID) throws {
         guard isShuttingDown else { return }
-        var failure = SlotFailure(id, StellarError(.unavailable, Self.shutdownReason))
-        failure.isWaiting = true
-        throw failure
+        throw SlotFailure(id, StellarError(.unavailable, Self.shutdownReason)).waiting
     }
 }

@@ -64,9 +64,7 @@ extension Slot {
     func joining(_ network: SharedNetwork?) throws -> Slot {
         if network == nil, let owner = service.networkOwner {
             let reason = "it uses the network of \(id.app).\(owner), which is not running on this node"
-            var failure = SlotFailure(id: id, code: .failedPrecondition, reason: reason)
-            failure.isWaiting = true
-            throw failure
+            throw SlotFailure(id: id, code: .failedPrecondition, reason: reason).waiting
         }
         var slot = self
         slot.sharedNetwork = network

@@ -78,12 +78,9 @@ struct JobPlanner {
         }
         // A failure on another node must not keep the job from moving here.
         if let last, last.state == .failed, last.node == node {
-            return SlotStatus(
-                state: .failed,
-                isOver: true,
-                reason: "run \(last.number) \(last.reason)",
-                output: last.output
-            )
+            var status = SlotStatus(state: .failed, isOver: true, reason: "run \(last.number) \(last.reason)")
+            status.output = last.output
+            return status
         }
         do {
             let next = try desired.nextRun(of: job.service, runs: runs, now: now)

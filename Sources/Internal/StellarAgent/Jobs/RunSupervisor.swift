@@ -171,7 +171,8 @@ struct RunSupervisor {
                 try Task.checkCancellation()
                 agent.logger.warning(
                     "a step of a job run failed; retrying",
-                    metadata: ["container": "\(run.container)", "reason": "\(StellarError(of: error).message)"]
+                    cause: error,
+                    metadata: ["container": "\(run.container)"]
                 )
                 try await agent.clock.sleep(for: delay)
                 delay = SlotMachine.backoff.delay(after: delay)

@@ -19,13 +19,14 @@ package struct SlotRunner: Sendable {
     }
 
     private let queue = KeyedLock<Operation>(capacity: Self.concurrency)
+    /// Keeps replicas from pulling the same image at the same time. The key is the image and the snapshotter.
+    private let pulls = KeyedLock<[String]>()
 
     package var runtime: any RuntimeBackend
     package var network: any NetworkBackend
     package var files: any FilesBackend
     package var processes: any ProcessBackend
     var probes: any ProbeBackend
-    var puller: ImagePuller
     var sandbox: any SandboxBackend
     package var clock = HostClock.system
 
@@ -35,7 +36,6 @@ package struct SlotRunner: Sendable {
         files: any FilesBackend,
         processes: any ProcessBackend,
         probes: any ProbeBackend,
-        puller: ImagePuller,
         sandbox: any SandboxBackend,
         clock: HostClock = HostClock.system
     ) {
@@ -44,7 +44,6 @@ package struct SlotRunner: Sendable {
         self.files = files
         self.processes = processes
         self.probes = probes
-        self.puller = puller
         self.sandbox = sandbox
         self.clock = clock
     }
@@ -167,8 +166,13 @@ package struct SlotRunner: Sendable {
         if service.pullPolicy == .never, try await !runtime.hasImage(service.image, snapshotter: service.snapshotter) {
             throw StellarError(.notFound, "image \(service.image) is not on this node, and its pull_policy is never")
         }
-        for image in service.requiredImages {
-            try await puller.ensure(image, snapshotter: service.snapshotter, progress: progress)
+        let snapshotter = service.snapshotter
+        for image in service.requiredImages where try await !runtime.hasImage(image, snapshotter: snapshotter) {
+            try await pulls.withLock([image, snapshotter]) {
+                if try await runtime.hasImage(image, snapshotter: snapshotter) { return }
+                progress(PullStep(layer: "", status: .known(.resolving), image: image))
+                try await runtime.pull(image, snapshotter: snapshotter, progress: progress)
+            }
         }
     }
 

@@ -19,9 +19,7 @@ extension Reconciler {
         do {
             return try await volumes.using(ids, starting: starts ? slot.service : nil, by: .daemon, body)
         } catch let error as VolumeUnavailable {
-            var failure = SlotFailure(slot.id, error)
-            failure.isWaiting = true
-            throw failure
+            throw SlotFailure(slot.id, error).waiting
         }
     }
 

@@ -146,7 +146,6 @@ struct RuntimeArea: Sendable {
                 store: port.store,
                 proxyPort: configuration.proxyHTTPPort
             ),
-            puller: ImagePuller(runtime: port),
             sandbox: guards
         )
     }

@@ -23,7 +23,7 @@ struct CommandChecks {
         try checkVersion(of: command.app, in: current, is: request.expectedVersion)
         guard let spec = command.spec(given: current) else { return }
         try command.extent.check(spec, over: current, under: context.policy)
-        var problems = Problems()
+        var problems = CheckFailures()
         await problems.collect { try await checkCanRun(spec) }
         if stage != .beforeImport {
             await problems.collect { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
@@ -80,16 +80,16 @@ struct CommandChecks {
         switch command {
         case .delete, .changeGroup, .stop: return
         case .restore(_, let step):
-            if step.definition != nil, step.attempt == nil { try Problems(claims(of: next.app)).check() }
+            if step.definition != nil, step.attempt == nil { try CheckFailures(claims(of: next.app)).check() }
             return
         // Bringing back a removed service is like deploying it.
         case .scale, .start:
             let revived = next.services.filter { removed?.contains($0.name) == true }
             guard !revived.isEmpty else { break }
             try request.requester.checkAccess(toExisting: plan.before)
-            try Problems(claims(of: App(name: command.app, services: revived))).check()
+            try CheckFailures(claims(of: App(name: command.app, services: revived))).check()
         case .deploy, .update, .rollback, .changeSecret:
-            try Problems(claims(of: App(name: command.app, services: next.services))).check()
+            try CheckFailures(claims(of: App(name: command.app, services: next.services))).check()
         }
         try checkVolumes(of: next, replacing: plan.before, allowsEmpty: request.allowsEmptyVolumes)
     }
@@ -237,7 +237,7 @@ struct CommandChecks {
 
     /// Throws if another app already uses one of the app's host names, or if a node or the proxy would reject its settings.
     func checkConflicts(of app: App) async throws {
-        var problems = Problems(claims(of: app))
+        var problems = CheckFailures(claims(of: app))
         if let objection = FeatureLevel.objection(to: app, among: await context.members()) {
             problems.add(.failedPrecondition, objection)
         }

@@ -57,12 +57,13 @@ package struct SecretCommands: Sendable {
             return try secrets.restoreFromTrash(near: removal, now: context.clock.unixSeconds, random: &random)
         }
         let steps = "\(Remedy("rm", app)), and then repeat this command"
-        return (restored.isEmpty ? [] : ["undeleted the secrets \(restored.joined(separator: ", "))"])
-            + (inUse.isEmpty
-                ? []
-                : [
-                    "\(app) now uses other values of \(inUse.joined(separator: ", ")). To get the old ones back: \(steps)"
-                ])
+        var notes = restored.isEmpty ? [] : ["undeleted the secrets \(restored.joined(separator: ", "))"]
+        if !inUse.isEmpty {
+            notes.append(
+                "\(app) now uses other values of \(inUse.joined(separator: ", ")). To get the old ones back: \(steps)"
+            )
+        }
+        return notes
     }
 
     /// Pins the secrets of a command's spec, and stores their new values. The caller holds the app's lock.

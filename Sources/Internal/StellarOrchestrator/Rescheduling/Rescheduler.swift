@@ -198,10 +198,7 @@ actor Rescheduler {
                 )
             }
         } catch {
-            context.logger.warning(
-                "cannot move replicas",
-                metadata: ["app": "\(name)", "reason": "\(StellarError(of: error).message)"]
-            )
+            context.logger.warning("cannot move replicas", cause: error, metadata: ["app": "\(name)"])
         }
     }
 

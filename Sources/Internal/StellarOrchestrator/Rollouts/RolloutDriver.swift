@@ -458,7 +458,7 @@ struct RolloutDriver {
         service: String,
         because reason: String
     ) async throws {
-        let run = ContainerID(app: name, service: service, replica: 0).run(0)
+        let run = ContainerID.wholeService(service, of: name)
         try await end(DeployEnding(desired: desired, failed: run, reason: reason), version)
     }
 

@@ -4,7 +4,7 @@ import StellarState
 /// Interprets what the nodes and the URLs say at the end of a change.
 struct RolloutEvidence {
     struct URLFailure {
-        /// A run of the service, because the failure is not that of one replica.
+        /// Stands for the whole service, because the failure is not that of one replica.
         var id: ContainerID
         var reason: String
         /// How long the URL may take to recover.
@@ -31,6 +31,7 @@ struct RolloutEvidence {
     }
 
     /// Whether no service has a replica on a reachable node. Requests would then only count as the app's errors.
+    /// Unlike in `DesiredApp.isCutOff(from:)`, jobs do not count, because they answer no requests.
     var isAllAbsent: Bool { absent.count == desired.app.services.count { $0.job == nil } }
 
     /// The changed services that have no replica on a reachable node.
@@ -79,7 +80,7 @@ struct RolloutEvidence {
             if case .status(let status) = report.response { grace = EndpointCheck.grace(after: status) }
             // An unchanged service may have to reconnect to one that was replaced.
             if rollsBack, !changed.contains(service.name) { grace = EndpointCheck.grace(after: nil) }
-            let id = ContainerID(app: app, service: service.name, replica: 0).run(0)
+            let id = ContainerID.wholeService(service.name, of: app)
             return URLFailure(id: id, reason: reason, grace: grace, rollsBack: rollsBack)
         }
         return failures.first(where: \.rollsBack) ?? failures.first

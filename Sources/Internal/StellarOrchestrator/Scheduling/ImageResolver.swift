@@ -106,7 +106,7 @@ struct ImageResolver {
                 errors.append(error)
             }
         }
-        try Problems(errors.sorted { AppError(of: $0).message < AppError(of: $1).message }).check()
+        try CheckFailures(errors.sorted { AppError(of: $0).message < AppError(of: $1).message }).check()
         return digests
     }
 

@@ -156,6 +156,7 @@ struct Scheduler {
         // the image declares.
         let known = Set(nodes.flatMap { plan.images(on: $0.id) }.map(\.service.image)).union(desired.imageVolumes.keys)
         let extra = plan.nodes.flatMap(plan.images(on:)).filter { !known.contains($0.service.image) }
+        guard !extra.isEmpty else { return try await pull(on: nodes, progress, images: plan.images(on:)) }
         let platforms = Set(plan.nodes.compactMap { context.store.capacity(of: $0)?.platform })
         let inspector =
             nodes.first { platforms.contains(context.store.capacity(of: $0.id)?.platform ?? "") } ?? nodes.first
@@ -205,11 +206,7 @@ struct Scheduler {
                 group.addTask {
                     do {
                         let outcome = try await context.agent(of: node).prepare(images) { progress($0.at(node.id)) }
-                        return (
-                            node.id,
-                            outcome.failures.first.map(Pull.failed)
-                                ?? .done(outcome)
-                        )
+                        return (node.id, outcome.failures.first.map(Pull.failed) ?? .done(outcome))
                     } catch {
                         try Task.checkCancellation()
                         return (node.id, .unavailable(StellarError(of: error)))
@@ -282,7 +279,7 @@ struct Scheduler {
         guard desired.publishesPorts else { return }
         let all = context.store.portNodes(await context.nodes())
         let added = PortTable([desired], nodes: all).added(since: PortTable(previous.map { [$0] } ?? [], nodes: all))
-        var problems = Problems()
+        var problems = CheckFailures()
         let others = PortTable(context.cache.current.apps.values, nodes: all)
         let front = context.environment.proxyPorts
         let objection = PortTable.objection(to: desired.app, among: context.cache.current.apps.values, front: front)

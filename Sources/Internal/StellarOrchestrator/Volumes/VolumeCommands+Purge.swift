@@ -66,8 +66,6 @@ extension VolumeCommands {
         for node in nodes where available.contains(node) || !context.store.isForgotten(node) {
             do {
                 try await perform(.purge, [volume], on: node) { _ in }
-            } catch let error as AppError where error.code == .invalidArgument {
-                failures.append(AppError(.failedPrecondition, "\(node) (upgrade it first)"))
             } catch let error as AppError {
                 failures.append(AppError(error.code, "\(node) (\(error.message))"))
             }

@@ -396,14 +396,10 @@ package struct VolumeCommands: Sendable {
             let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
             let silent = reports.first { $0.condition == .unreachable }?.primary?.node
             let check = silent.map { "make sure that \($0) is really off, and " } ?? ""
-            throw AppError(
-                .failedPrecondition,
-                (["nothing was changed\(risk)\(hint)."] + relocation.notes + lags.map { "Afterwards, \($0)." } + [
-                    "To continue, \(check)add --yes"
-                ]).joined(
-                    separator: " "
-                )
-            )
+            var sentences =
+                ["nothing was changed\(risk)\(hint)."] + relocation.notes + lags.map { "Afterwards, \($0)." }
+            sentences.append("To continue, \(check)add --yes")
+            throw AppError(.failedPrecondition, sentences.joined(separator: " "))
         }
         let volumes = reports.map(\.volume)
         try await perform(action, volumes, on: node) { _ in }

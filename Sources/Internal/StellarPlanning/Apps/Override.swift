@@ -153,7 +153,7 @@ extension DesiredApp {
     }
 
     package func placedReplicas(of service: String) -> [ContainerID] {
-        assignment.entries.map(\.slot).filter { $0.service == service }.sorted()
+        assignment.entries.map(\.slot).filter { $0.service == service }
     }
 
     fileprivate func settingsHash(of service: String) -> String? {

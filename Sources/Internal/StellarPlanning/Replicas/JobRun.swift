@@ -65,6 +65,13 @@ package struct JobRun: StoredValue {
     package var container: ContainerID { replica.run(number) }
 }
 
+extension ContainerID {
+    /// The id that stands for a whole service in a failure or progress report. It is that of a run, so no replica has it.
+    package static func wholeService(_ service: String, of app: String) -> ContainerID {
+        ContainerID(app: app, service: service, replica: 0).run(0)
+    }
+}
+
 extension DesiredApp {
     /// Starts the clock of each schedule that is new, changed or no longer stopped, so that earlier times do not count as
     /// missed runs.

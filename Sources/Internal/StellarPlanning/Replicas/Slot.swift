@@ -58,34 +58,11 @@ package struct SlotStatus: Sendable, Hashable {
     /// Set only for a job that is between runs.
     package var restingState: RestingState?
 
-    package init(
-        state: SlotState = .waiting,
-        address: IPv4Address? = nil,
-        pid: UInt32 = 0,
-        startedAt: Int64 = 0,
-        restarts: Int = 0,
-        endedPID: UInt32 = 0,
-        restartsInARow: Int = 0,
-        isOver: Bool = false,
-        reason: String = "",
-        output: [String] = [],
-        nextTry: Int64 = 0,
-        health: Health? = nil,
-        healthReason: String = ""
-    ) {
+    package init(state: SlotState = .waiting, startedAt: Int64 = 0, isOver: Bool = false, reason: String = "") {
         self.state = state
-        self.address = address
-        self.pid = pid
         self.startedAt = startedAt
-        self.restarts = restarts
-        self.endedPID = endedPID
-        self.restartsInARow = restartsInARow
         self.isOver = isOver
         self.reason = reason
-        self.output = output
-        self.nextTry = nextTry
-        self.health = health
-        self.healthReason = healthReason
     }
 
     /// Whether the replica is ready for requests.

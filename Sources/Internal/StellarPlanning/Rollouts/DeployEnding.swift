@@ -283,7 +283,7 @@ package struct DeployEnding {
                 (error as? PlacementErrors)?.errors.contains { $0.service == name } == true
             }
             guard let service = stuck.min() else { return next.finished }
-            let id = ContainerID(app: name, service: service, replica: 0).run(0)
+            let id = ContainerID.wholeService(service, of: name)
             return DeployEnding(desired: next, failed: id, reason: reason, evidence: evidence).next(input)
         }
     }
@@ -356,7 +356,7 @@ extension DesiredApp {
 
     /// The state if another command makes the deploy stop in `service`.
     func stopping(in service: String, because reason: String, _ input: PlacementInput) -> DesiredApp {
-        let run = ContainerID(app: name, service: service, replica: 0).run(0)
+        let run = ContainerID.wholeService(service, of: name)
         return DeployEnding(desired: self, failed: run, reason: reason).stop(because: reason, input)
     }
 

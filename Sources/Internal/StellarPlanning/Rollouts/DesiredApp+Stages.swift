@@ -120,7 +120,7 @@ extension DesiredApp {
         guard rollout?.stages[name] == nil, rollout?.isChanging(name) != true else { return false }
         // A job without a stage has completed. A stopped service is not waited for, because it would never start.
         guard let service = pinned.service(named: name), service.job == nil else { return true }
-        let replicas = assignment.entries.map(\.slot).filter { $0.service == name }
+        let replicas = placedReplicas(of: name)
         let specification = SpecificationHash(of: service)
         let statuses = replicas.compactMap(status).map { $0.describes(specification) ? $0 : nil }
         func hasStarted(_ status: ReplicaStatus?) -> Bool {
@@ -152,7 +152,7 @@ extension DesiredApp {
                 || rollout?.isChanging(name) == true
         }
         for service in old.services where service.job == nil && rollout?.isChanging(service.name) != true {
-            let replicas = assignment.entries.map(\.slot).filter { $0.service == service.name }
+            let replicas = placedReplicas(of: service.name)
             guard service.restart.condition != .always, !service.isGlobal, !replicas.isEmpty,
                 replicas.allSatisfy({ status($0)?.isOver == true }),
                 changes(service.name) || rerunsUnchanged && new.dependencies(of: service.name).contains(where: changes)

@@ -205,7 +205,7 @@ package struct RolloutStatusKey: TableKey, Comparable {
             guard let rank = Int(parts[index]).flatMap(Rank.init), let stamp = UInt64(parts[index + 1]) else {
                 return nil
             }
-            let origin = parts[index + 2].replacing("%2F", with: "/").replacing("%25", with: "%")
+            let origin = parts[index + 2].unescapedKeyComponent
             return (rank, AppVersion.Write(stamp: StoreStamp(rawValue: stamp), origin: origin))
         }
         guard [4, 7].contains(parts.count), let first = part(at: 1) else { return nil }
@@ -218,9 +218,7 @@ package struct RolloutStatusKey: TableKey, Comparable {
 
     package var keyText: String {
         func text(_ rank: Rank, _ write: AppVersion.Write) -> String {
-            // A node's name may contain a slash.
-            let origin = write.origin.replacing("%", with: "%25").replacing("/", with: "%2F")
-            return "/\(rank.rawValue)/\(write.stamp.rawValue)/\(origin)"
+            "/\(rank.rawValue)/\(write.stamp.rawValue)/\(write.origin.escapedKeyComponent)"
         }
         return app + text(sequel?.base ?? rank, revision) + (sequel.map { text(rank, $0.command) } ?? "")
     }

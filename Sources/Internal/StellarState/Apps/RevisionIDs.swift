@@ -26,6 +26,4 @@ package struct RevisionIDs {
         return code.prefix(4).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
-    /// The id of an app's current revision.
-    package func id(of desired: DesiredApp) -> String { id(for: desired.release.hash) }
 }

@@ -22,8 +22,6 @@ package protocol GossipBackend: Sendable {
     func doubt(_ name: String) async
     /// Announces that this node is leaving, and stops gossiping.
     func leave() async
-    /// Current gossip problems, one line each.
-    func problems() async -> [String]
     /// Adds, activates or removes a gossip encryption key on this node, with immediate effect.
     func change(_ change: KeyChange, _ key: GossipKey) async throws
 }

@@ -73,12 +73,6 @@ package protocol StoreBackend: Sendable {
 }
 
 extension StoreBackend {
-    /// The entry of a key; nil if it is missing or deleted.
-    package func value(_ bucket: String, _ key: String) -> StoreEntry? {
-        entry(bucket, key).flatMap { $0.value == nil ? nil : $0 }
-    }
-
-    package func entries(_ bucket: String) -> [StoreEntry] { entries(bucket, prefix: "") }
 
     @discardableResult
     package func write(

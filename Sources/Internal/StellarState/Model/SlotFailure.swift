@@ -36,6 +36,19 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
         self.exitStatus = exitStatus
     }
 
+    /// Wraps an error that occurred while starting or removing a replica.
+    package init(_ id: ContainerID, _ error: any Error) {
+        let cause = StellarError(of: error)
+        self = error as? SlotFailure ?? SlotFailure(id: id, code: cause.code, reason: cause.message)
+    }
+
+    /// This failure, marked as ``isWaiting``.
+    package var waiting: SlotFailure {
+        var failure = self
+        failure.isWaiting = true
+        return failure
+    }
+
     package var message: String { "\(id): \(reason)" }
 
     /// Combines replica failures into one error, which gives the reason for the lowest replica id and names the other

@@ -35,18 +35,12 @@ package struct Replica: Sendable, Hashable {
         endpoints: [ReplicaStatus.Port] = [],
         startedAt: Int64 = 0,
         pid: UInt32 = 0,
-        isServing: Bool = true,
-        isPublished: Bool = false,
-        drainTimeout: Duration? = nil,
         number: Int = 0
     ) {
         self.address = address
         self.endpoints = endpoints
         self.startedAt = startedAt
         self.pid = pid
-        self.isServing = isServing
-        self.isPublished = isPublished
-        self.drainTimeout = drainTimeout
         self.number = number
     }
 }
@@ -207,7 +201,7 @@ package final class ServiceDirectory: Sendable {
             state.drained.insert(service)
             state.changed[.routes]?.insert(service)
         }
-        for listener in listeners.withLock({ $0 }) { listener.yield() }
+        notifyListeners()
     }
 
     /// The services that have had no serving replica since ``setDrained(_:)``, as `app.service`.
@@ -315,6 +309,10 @@ package final class ServiceDirectory: Sendable {
         if isServed != wasServed {
             for (place, other) in state.unready[service] ?? [:] { publish(other, at: place) }
         }
+        notifyListeners()
+    }
+
+    private func notifyListeners() {
         for listener in listeners.withLock({ $0 }) { listener.yield() }
     }
 
@@ -385,7 +383,7 @@ package final class ServiceDirectory: Sendable {
             }
             return hasChanged
         }
-        if hasChanged { for listener in listeners.withLock({ $0 }) { listener.yield() } }
+        if hasChanged { notifyListeners() }
     }
 
     // MARK: User-defined DNS records
@@ -415,10 +413,7 @@ package final class ServiceDirectory: Sendable {
 
     /// Gives the DNS zone the nodes' container subnets. Other addresses in the cluster's network range may belong to real
     /// hosts.
-    private func loadSubnets() {
-        let subnets = store.subnetClaims.map(\.subnet)
-        zone.apply(.subnets(subnets))
-    }
+    private func loadSubnets() { zone.apply(.subnets(store.subnetClaims.map(\.subnet))) }
 
     /// Reloads the records of a name from the store.
     ///

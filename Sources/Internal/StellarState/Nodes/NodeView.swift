@@ -31,20 +31,20 @@ package struct NodeView: Sendable, Hashable {
 
     package var id: String
     /// The API address as `host:port`; empty if the node announces none.
-    package var address: String
-    package var labels: Labels
-    package var status: Status
+    package var address = ""
+    package var labels = Labels()
+    package var status = Status.unknown
     /// The error of a failed call to the node.
     private var failure: String?
     /// How long ago the node was last known to be alive.
-    package var lastSeen: Duration
+    package var lastSeen = Duration.zero
     /// False if ``lastSeen`` is unknown.
     private var wasSeen = true
     /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     /// The node's gossip address, as `host:port`.
-    package var gossipAddress: String
-    package var isSelf: Bool
+    package var gossipAddress = ""
+    package var isSelf = false
     /// Whether the node announces that it cannot run containers because it cannot write to its disk.
     /// Always false for this node, which still attempts the commands that it receives.
     package var isUnfit = false
@@ -120,20 +120,10 @@ package struct NodeView: Sendable, Hashable {
         }
     }
 
-    private init(unknown id: String) {
-        self.id = id
-        address = ""
-        labels = Labels()
-        status = .unknown
-        lastSeen = .zero
-        gossipAddress = ""
-        isSelf = false
-    }
+    private init(unknown id: String) { self.id = id }
 
     /// A node that is named in a record or command but is not in the gossip member list.
-    package static func unknown(_ id: String) -> NodeView {
-        NodeView(unknown: id)
-    }
+    package static func unknown(_ id: String) -> NodeView { NodeView(unknown: id) }
 
     /// A copy marked as dead, for a member that gossip has not seen since this daemon started.
     package var presumedDead: NodeView {

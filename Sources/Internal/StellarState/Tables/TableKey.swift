@@ -51,19 +51,24 @@ package struct NestedKey<Child: TableKey>: TableKey {
             let child = Child(keyText: String(decoding: keyText.utf8[slash...].dropFirst(), as: UTF8.self))
         else { return nil }
         let parent = String(decoding: keyText.utf8[..<slash], as: UTF8.self)
-        let isEscaped = parent.utf8.contains(UInt8(ascii: "%"))
-        self.init(isEscaped ? parent.replacing("%2F", with: "/").replacing("%25", with: "%") : parent, child)
+        self.init(parent.unescapedKeyComponent, child)
     }
 
     package var keyText: String { Self.prefix(of: parent) + child.keyText }
     package var firstComponent: String { parent }
 
-    /// The prefix shared by all keys with this parent. Slashes in `parent` are percent-encoded, because node names may
-    /// contain them.
-    static func prefix(of parent: String) -> String {
-        guard parent.utf8.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "/") }) else {
-            return parent + "/"
-        }
-        return parent.replacing("%", with: "%25").replacing("/", with: "%2F") + "/"
+    /// The prefix shared by all keys with this parent.
+    static func prefix(of parent: String) -> String { parent.escapedKeyComponent + "/" }
+}
+
+extension String {
+    /// The text with its slashes percent-encoded. They separate the components of a key, but a node's name may contain them.
+    var escapedKeyComponent: String {
+        guard utf8.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "/") }) else { return self }
+        return replacing("%", with: "%25").replacing("/", with: "%2F")
+    }
+
+    var unescapedKeyComponent: String {
+        utf8.contains(UInt8(ascii: "%")) ? replacing("%2F", with: "/").replacing("%25", with: "%") : self
     }
 }

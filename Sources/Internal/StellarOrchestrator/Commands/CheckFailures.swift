@@ -2,7 +2,7 @@ import StellarCore
 import StellarState
 
 /// Collects the failures of independent checks, so that the user learns of all of them at once.
-struct Problems {
+struct CheckFailures {
     private var errors: [any Error]
 
     init(_ errors: [any Error] = []) { self.errors = errors }
