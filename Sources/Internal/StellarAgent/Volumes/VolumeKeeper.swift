@@ -34,8 +34,6 @@ package actor VolumeKeeper {
     var confirmed: Set<String> = []
     /// When the daemon started, and with it the wait for that sync.
     let startTime: ContinuousClock.Instant
-    /// By app: the release whose unfinished rollout has been recorded in the volumes.
-    private var recordedRollouts: [String: Release.ID] = [:]
     /// By the id of the trash item.
     private var trashTimer = ExpiryTimer<String>(lifetime: TrashedVolume.retention)
     /// What the background check last saw of each app, and when it next checks all apps. Until then, it skips unchanged ones.
@@ -48,6 +46,9 @@ package actor VolumeKeeper {
         var published: [StoreEntry]?
         var onDisk: Set<VolumeStatus>
         var hasSynced: Bool
+
+        /// The release that is being rolled out, once the store has synced.
+        var rollout: Release.ID? { hasSynced && desired?.rollout != nil ? desired?.release.id : nil }
     }
 
     package init(
@@ -229,14 +230,10 @@ package actor VolumeKeeper {
     /// Records in each primary that the app's release has used it.
     private func recordUse(by app: String, _ local: inout LocalVolumes) async throws {
         guard store.hasSynced, let desired = cache.current.apps[app] else { return }
-        // Each step of a rollout wakes the keeper, and hashing the services once is enough.
-        let rollout = desired.rollout == nil ? nil : desired.release.id
-        guard rollout == nil || rollout != recordedRollouts[app] else { return }
         for status in local.statuses.keys.sorted().compactMap(local.primary) {
             let next = desired.recordingUse(in: status)
             if next != status { try await write(next, &local) }
         }
-        recordedRollouts[app] = rollout
     }
 
     func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {
@@ -320,6 +317,8 @@ package actor VolumeKeeper {
             )
             // A rollout also depends on the volumes' contents.
             if checked.apps[app] == input, input.desired?.rollout == nil { continue }
+            // Each step of a rollout wakes the keeper, and hashing the services once is enough.
+            let isUseRecorded = input.rollout != nil && input.rollout == checked.apps[app]?.rollout
             checked.apps[app] = nil
             do {
                 // Take the lock twice. Stopping a replica waits for its start, which needs the lock, and must not be delayed by
@@ -330,7 +329,7 @@ package actor VolumeKeeper {
                     try await cleanUp(&local, of: app)
                     try await publish(app, local)
                     try await updateSeeds(of: app, &local)
-                    try await recordUse(by: app, &local)
+                    if !isUseRecorded { try await recordUse(by: app, &local) }
                 }
                 checked.apps[app] = input
             } catch {
