@@ -217,7 +217,10 @@ package final class ImageKeeper: PullSettings {
         let pushed = Set(undeployedImages() + essentialUsage().pushed)
         // All versions of an image are on the same nodes, where they share layers.
         let wanted = Dictionary(grouping: pushed, by: \.repository).values
-            .filter { nodes.keepers(of: $0[0]).prefix(Self.copies).contains(where: \.isSelf) }.joined()
+            .filter { images in
+                let candidates = nodes.candidates(toKeep: images[0], apps: exchange.cache.current)
+                return candidates.ranked(for: images[0].repository).prefix(Self.copies).contains(where: \.isSelf)
+            }.joined()
         guard !wanted.isEmpty else { return }
         let present = Set(try await runtime.images(withSizes: false).map(\.name))
         var failure: (any Error)?
@@ -403,11 +406,12 @@ extension [NodeView] {
     /// The nodes that may keep copies of an image, whether or not they are up.
     ///
     /// A site fetches its images when its turn comes, and must not spend its link on those of other sites.
-    func candidates(toKeep image: ImageReference) -> [NodeView] {
-        let isOfSite = contains { $0.labels[Site.nodeLabel].map { image.owner?.hasSuffix("-\($0)") == true } ?? false }
+    func candidates(toKeep image: ImageReference, apps: AppCache) -> [NodeView] {
+        guard let owner = image.owner else { return self }
+        // An image is pushed before its app's first deploy, when only the app's name shows whether it is a site's.
+        let isOfSite =
+            apps.apps[owner].map { $0.app.site != nil }
+            ?? compactMap { $0.labels[Site.nodeLabel] }.contains { owner.hasSuffix("-\($0)") }
         return (isOfSite ? filter { $0.labels[Site.nodeLabel] == nil }.nonEmpty : nil) ?? self
     }
-
-    /// The available nodes that may keep copies of an image, in order of preference.
-    func keepers(of image: ImageReference) -> [NodeView] { candidates(toKeep: image).ranked(for: image.repository) }
 }

@@ -133,7 +133,7 @@ package final class ImagePush: ContentSource {
 
     /// - Returns: the node with the second copy; nil if the cluster has only this node.
     private func makeSecondCopy(of image: ImageReference) async throws -> String? {
-        let nodes = await cluster.nodes().candidates(toKeep: image)
+        let nodes = await cluster.nodes().candidates(toKeep: image, apps: exchange.cache.current)
         var failure = nodes.first { !$0.isSelf && $0.belongs }.map { StellarError(.unavailable, $0.standing) }
         for node in nodes.ranked(for: image.repository).filter({ !$0.isSelf }).prefix(3) {
             do {
