@@ -83,6 +83,9 @@ struct StoreContents: Sendable {
             .sorted { $0.key < $1.key }
     }
 
+    /// The names of the buckets that have live entries.
+    var bucketNames: [String] { living.keys.sorted().map(\.text) }
+
     /// All live entries, unordered.
     var allLiving: [StoreEntry] { living.values.flatMap(\.values) }
 
