@@ -9,8 +9,8 @@ package struct AppDocument: Sendable {
     package var directory: String
     var sources: SourceMap
     package var reader: ProjectReader
-    /// What the app remembers of its files; nil for an app file.
-    package var selection: FileSelection?
+    /// The project that the document was translated from; nil for an app file.
+    package var compose: ComposeModel?
     /// Whether the files were chosen with knowledge of those that the app remembers.
     package var knowsRememberedFiles = false
     /// The files that select the app, as the user would type them.
@@ -18,27 +18,15 @@ package struct AppDocument: Sendable {
     /// The environment variables that secrets can read their values from.
     package var environment: [String: String]
     package var diagnostics: [Diagnostic] = []
-    /// The project's name as Docker Compose spells it; nil for an app file.
-    package var composeName: String?
     package var contentMounts: [ContentMount] = []
     /// Warnings about volumes, images and ports that the cluster must provide. In a deploy, the cluster checks them.
     package var requirements: [Diagnostic] = []
     package var fallbacks = DeployFallbacks()
-    var overrideFile: String?
-    /// See the members of ``ComposeModel`` with the same names.
-    package var impliedOverride: (name: String, files: [String])?
-    package var environments: [ProjectEnvironment] = []
-    package var sites: SiteFiles?
-    package var site: String?
+    /// The variables and the secrets' files that the app uses.
     package var inputs: [ProjectInput] = []
-    var variableFiles: [String: String] = [:]
-    package var missingEnvFile: String?
 
-    /// The project's name without its environment and its site; nil for an app file.
-    package var baseName: String? {
-        let name = composeName.map { String($0.dropLast(site.map { $0.count + 1 } ?? 0)) }
-        return name.map { selection?.environment?.base(of: $0) ?? $0 }
-    }
+    /// The project's name as Docker Compose spells it; nil for an app file.
+    package var composeName: String? { compose?.name }
 
     /// Reads a compose project, or each of several app files.
     package static func load(
@@ -111,22 +99,14 @@ package struct AppDocument: Sendable {
             directory: model.directory,
             sources: model.sources,
             reader: reader,
-            selection: model.selection,
+            compose: model,
             fileNames: model.fileNames,
             environment: model.environment,
             diagnostics: translation.diagnostics.map(model.sources.locate),
-            composeName: model.name,
             contentMounts: translation.contentMounts,
             requirements: translation.requirements.map(model.sources.locate),
             fallbacks: translation.fallbacks,
-            overrideFile: model.overrideFile,
-            impliedOverride: model.impliedOverride,
-            environments: model.environments,
-            sites: model.sites,
-            site: model.site,
-            inputs: model.inputs,
-            variableFiles: model.variableFiles,
-            missingEnvFile: model.missingEnvFile
+            inputs: model.inputs
         )
     }
 
@@ -134,7 +114,7 @@ package struct AppDocument: Sendable {
     package func overrideAdvice(for problems: [Diagnostic]) -> [String] {
         let fixable = problems.filter { !$0.fix.isEmpty }
         // A link in an untrusted project could make the command write to any file.
-        guard let overrideFile, !fixable.isEmpty,
+        guard let overrideFile = compose?.overrideFile, !fixable.isEmpty,
             (try? FileManager.default.destinationOfSymbolicLink(atPath: overrideFile)) == nil
         else { return [] }
         // A name with a control character would be printed as that of another file. A shell without here documents, such
@@ -157,7 +137,7 @@ package struct AppDocument: Sendable {
     package func validated() throws(ComposeError) -> AppSpec {
         var spec: AppSpec
         do { spec = try AppSpec(file: sources.text, parsed: root) } catch { throw Self.failure(error, in: sources) }
-        if let site { try spec.app.confine(to: site) }
+        if let site = compose?.site { try spec.app.confine(to: site) }
         return spec
     }
 

@@ -167,7 +167,7 @@ public struct ComposeProject: Sendable {
         self.secrets = secrets.uploads
         self.document.inputs += secrets.inputs.map { input in
             var input = input
-            input.file = input.file ?? document.variableFiles[input.name]
+            input.file = input.file ?? document.compose?.variableFiles[input.name]
             return input
         }
         unreadableSecrets = secrets.errors.map {

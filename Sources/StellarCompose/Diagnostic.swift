@@ -28,6 +28,7 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     package var offset: Int?
     var fix: [OverrideEdit] = []
     package var isAboutMissingFile = false
+    var isAboutUnsetVariable = false
 
     package init(_ severity: Severity, _ path: String, at offset: Int?, _ message: String) {
         self.severity = severity

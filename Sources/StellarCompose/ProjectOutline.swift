@@ -7,6 +7,8 @@ package struct ProjectOutline: Sendable {
     package var app: String?
     /// The project's name as Docker Compose spells it.
     package var composeName: String?
+    /// ``composeName`` without the site at its end.
+    package var nameWithoutSite: String?
     /// The keys of the services and jobs, in all profiles.
     package var services: [String] = []
     /// The keys of the named volumes.

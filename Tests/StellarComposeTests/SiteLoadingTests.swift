@@ -7,6 +7,7 @@ import Testing
 struct SiteLoadingTests {
     private func load(
         _ site: String = "berlin",
+        isSelected: Bool = true,
         environment: String? = nil,
         name: String = "shop",
         service: String = ""
@@ -27,7 +28,7 @@ struct SiteLoadingTests {
             _ = try await ChildProcess.check("mkdir", ["-p", "\(directory)/sites/staging"])
             for (name, text) in files { try TemporaryDirectory.write(text.utf8, to: "\(directory)/\(name)") }
             var options = ComposeProject.Options(environment: environment, variables: ["PASSWORD": "shell"])
-            options.site = site
+            options.site = isSelected ? site : nil
             return Result { () throws(ComposeError) in try ComposeProject(directory: directory, options: options) }
         }
     }
@@ -60,5 +61,39 @@ struct SiteLoadingTests {
         let result = try await load(site, name: name, service: service)
         let error = #expect(throws: ComposeError.self) { try result.get() }
         #expect(error?.description.contains(text) == true, "\(String(describing: error))")
+    }
+
+    @Test func aServiceWithNamesAndLabelsStaysAtItsSite() async throws {
+        let nodes = [
+            Node(id: "named", labels: ["site": "berlin"]), Node(id: "fast", labels: ["site": "berlin", "disk": "ssd"]),
+            Node(id: "slow", labels: ["site": "berlin"]), Node(id: "far", labels: ["site": "paris", "disk": "ssd"]),
+        ]
+        let service = "x-machines: [named], deploy: {placement: {constraints: [node.labels.disk == ssd]}}"
+        let app = try await load(service: service).get().app
+        let web = try #require(app.service(named: "web"))
+        #expect(Placement.candidates(for: web, among: nodes).map(\.id) == ["named", "fast"])
+        #expect(app.nodesNamed(outside: ["named", "fast"]).isEmpty)
+        #expect(app.nodesNamed(outside: ["fast"]).map { "\($0.service) \($0.node)" } == ["web named"])
+    }
+
+    @Test func anUnpinnedServiceStaysAtItsSite() async throws {
+        let nodes = [("one", "berlin"), ("two", "berlin"), ("far", "paris")].map { Node(id: $0, labels: ["site": $1]) }
+        let app = try await load(service: "x-stellar: {node: one}").get().app
+        var web = try #require(app.service(named: "web"))
+        #expect(Placement.candidates(for: web, among: nodes).map(\.id) == ["one"])
+        web.node = nil
+        #expect(Placement.candidates(for: web, among: nodes).map(\.id) == ["one", "two"])
+    }
+
+    @Test func anUnsetVariablePointsToTheSites() async throws {
+        let warnings = try await load(isSelected: false).get().diagnostics.map(\.message)
+        #expect(warnings.contains { $0.contains("SITE is not set") && $0.contains("add --sites") }, "\(warnings)")
+
+        let result = try await load(isSelected: false, service: #"hostname: "${SITE:?}""#)
+        let error = #expect(throws: ComposeError.self) { try result.get() }
+        #expect(error?.description.contains("add --sites") == true, "\(String(describing: error))")
+
+        let atSite = try await load(service: #"hostname: "a${OTHER}""#).get().diagnostics.map(\.message)
+        #expect(atSite.contains { $0.contains("OTHER is not set") && !$0.contains("--sites") }, "\(atSite)")
     }
 }

@@ -37,10 +37,10 @@ package struct DeployLookups: Sendable {
         in directory: String
     ) async throws {
         options.pipes = options.pipes ?? PipeContents()
-        guard let name = ProjectOutline.load(in: directory, options: options).composeName else { return }
-        select(Name.app(forProject: name))
+        let outline = ProjectOutline.load(in: directory, options: options)
+        guard let name = outline.app, let project = outline.nameWithoutSite else { return }
+        select(name)
         guard let deployed = try await currentApp()?.definition.decodedSpec else { return }
-        let project = String(name.dropLast(options.site.map { $0.count + 1 } ?? 0))
         options.remembered = FileSelection(of: deployed).map { ($0, project) }
     }
 

@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 
 /// Something that a change would do, and that the user may not intend.
 public struct DeployRisk: Sendable, Hashable {
@@ -184,7 +184,7 @@ extension PublishedPort.Place {
 
 extension App {
     /// Says what happens to the services and steps that rely on a global service with a volume on each node.
-    var warningsAboutGlobalData: [String] {
+    package var warningsAboutGlobalData: [String] {
         services.filter { $0.isGlobal && $0.volumes.contains { !$0.readOnly } }.compactMap { global in
             let users = services.filter { $0.dependsOn[global.name] != nil }
             let steps = ([global] + users).filter { !$0.preStart.isEmpty || $0.job != nil }.map(\.name)

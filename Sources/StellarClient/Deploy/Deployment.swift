@@ -20,7 +20,8 @@ public struct Deployment: Sendable {
     private var selection: ServiceSelection
     private let statedReplicas: [String]
     private var provenance = Provenance()
-    private var promotion: Promotion?
+    /// Set until the images are copied.
+    private var promotion: Promotion.Source?
     /// The images of other apps that have yet to be copied, by the tag that this app gives them.
     private var copies: [String: String]
     private var content = ProjectContent()
@@ -68,7 +69,7 @@ public struct Deployment: Sendable {
         promotion: Promotion? = nil,
         progress: @escaping ClusterClient.ProgressHandler
     ) throws {
-        self.promotion = promotion
+        self.promotion = promotion?.source
         copies = promotion?.copies ?? [:]
         self.client = client
         self.project = project
@@ -94,16 +95,17 @@ public struct Deployment: Sendable {
         ).builds
         builds = selection.needed(builds, by: self.spec.app)
         let foreign = project.foreignEnvFiles
-        try project.checkMounts(excluding: foreign)
+        let siteFiles = project.siteFiles
+        try project.checkMounts(excluding: foreign, siteFiles: siteFiles)
         for (index, build) in builds.enumerated() {
             let context = build.settings.context
-            builds[index].excludedFiles = (foreign + project.siteFiles).filter { $0.isPath(below: context) }.map {
-                $0.pathParts.dropFirst(context.pathParts.count).joined(separator: "/")
+            builds[index].excludedFiles = (foreign + siteFiles).filter { $0.isPath(below: context) }.map {
+                $0.path(inside: context)
             }
         }
         if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
-        project.document.selection?.record(in: &self.spec.app)
+        project.document.compose?.selection.record(in: &self.spec.app)
     }
 
     /// Makes only the checks that need no cluster. A move from Docker has its own rules for missing files and images.
@@ -160,7 +162,7 @@ public struct Deployment: Sendable {
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
             do {
-                try await checkOnce()
+                try await checkDuringPreparation()
             } catch {
                 // A new app file may need another that is about to be deployed too.
                 let mayPassLater = deployed == nil && project?.document.composeName == nil
@@ -181,7 +183,7 @@ public struct Deployment: Sendable {
             current?.definition.decodedSpec, current.flatMap { Provenance($0.definition.provenance) }
         )
         // An app that was made in code or exported must not make the cluster forget which files the app comes from.
-        if project?.document.selection == nil { deployed.flatMap(FileSelection.init)?.record(in: &spec.app) }
+        if project?.document.compose == nil { deployed.flatMap(FileSelection.init)?.record(in: &spec.app) }
         guard let project else {
             provenance.checkout = old?.checkout ?? ""
             provenance.inputs = old?.inputs ?? [:]
@@ -204,7 +206,7 @@ public struct Deployment: Sendable {
                 answers.add([risk])
             }
             await answers.warn(
-                "\(promotion.source) runs \(tested.abbreviated), but the settings come from this checkout, at \(local.abbreviated)"
+                "\(promotion.app) runs \(tested.abbreviated), but the settings come from this checkout, at \(local.abbreviated)"
             )
         }
         return comparison.commitSummary
@@ -242,11 +244,13 @@ public struct Deployment: Sendable {
         if deployed == nil {
             let certain = spec.app.newPrivileges(since: old) { $0.privileges(allowedMounts: $0.mounts.map(\.source)) }
             // The check can fail because of an app that is about to be deployed too.
-            if gained != certain, let plan = try? await checkOnce(), plan.newPrivileges.count >= certain.count {
+            if gained != certain, let plan = try? await checkDuringPreparation(),
+                plan.newPrivileges.count >= certain.count
+            {
                 gained = plan.newPrivileges
             }
         } else if !gained.isEmpty || spec.app.services.flatMap(\.ports) != old.services.flatMap(\.ports) {
-            gained = try await checkOnce().newPrivileges
+            gained = try await checkDuringPreparation().newPrivileges
         }
         if !gained.isEmpty { answers.add([DeployRisk(privileges: gained, of: name)]) }
     }
@@ -347,7 +351,7 @@ public struct Deployment: Sendable {
 
     /// Has the cluster check the request, and remembers that later steps need not.
     @discardableResult
-    private mutating func checkOnce() async throws -> ApplicationPlanResponse {
+    private mutating func checkDuringPreparation() async throws -> ApplicationPlanResponse {
         let plan = try await check()
         isChecked = true
         return plan

@@ -6,30 +6,32 @@ import StellarTransfer
 
 // Keeps the environments of a project apart, from each other and from other projects.
 extension ComposeProject {
-    private var environment: ProjectEnvironment? { document.selection?.environment }
+    private var environment: ProjectEnvironment? { document.compose?.selection.environment }
+    private var environments: [ProjectEnvironment] { document.compose?.environments ?? [] }
+    private var site: String? { document.compose?.site }
 
     /// The real paths of `.env` and the other environments' variables, unless Git tracks them. They must stay on this machine.
     /// Blocking.
     var foreignEnvFiles: [String] {
         guard let environment, let directory = directory.realPath else { return [] }
-        let names = [".env"] + document.environments.filter { $0 != environment }.map { ".env.\($0)" }
+        let names = [".env"] + environments.filter { $0 != environment }.map { ".env.\($0)" }
         let used = document.inputs.compactMap { $0.file?.realPath }
         return names.map { "\(directory)/\($0)" }.filter {
             document.reader.kind(of: $0) == .file && !used.contains($0) && !isTrackedByGit($0)
         }
     }
 
-    /// The paths of all site files, if this is a site or an environment. Its images are for other sites too.
+    /// The paths of all site files, if this is a site or an environment. Its images are for other sites too. Blocking.
     var siteFiles: [String] {
-        guard document.site != nil || environment != nil else { return [] }
+        guard site != nil || environment != nil else { return [] }
         let top = directory.realPath ?? directory
-        return (document.sites?.allPaths ?? []).map { top + $0.dropFirst(directory.count) }
+        return (document.compose?.sites?.allPaths() ?? []).map { top + $0.dropFirst(directory.count) }
     }
 
     /// Throws if a read-only mount would upload one of the ``foreignEnvFiles``, or another site's file that Git does not
     /// track. A writable one asks about untracked files.
-    func checkMounts(excluding files: [String]) throws {
-        let own = document.site.flatMap { document.sites?.path(of: $0).realPath }
+    func checkMounts(excluding files: [String], siteFiles: [String]) throws {
+        let own = site.flatMap { document.compose?.sites?.path(of: $0).realPath }
         for source in Set(document.contentMounts.map(\.volume.source)).sorted() {
             let path = try localPath(of: source).path
             let foreign =
@@ -44,11 +46,11 @@ extension ComposeProject {
 
     /// The question before an app is created, which catches a typo or the wrong cluster.
     var creationRisk: DeployRisk? {
-        if document.site == nil, document.sites?.names.isEmpty == false {
+        if site == nil, document.compose?.sites?.names().isEmpty == false {
             let message = "\(app.name) would be a new app that belongs to no site. To deploy the sites, add --sites"
             return DeployRisk(kind: .newApp, subject: app.name, message: message)
         }
-        let others = document.environments.map(\.name).joined(separator: ", ")
+        let others = environments.map(\.name).joined(separator: ", ")
         guard environment != nil || !others.isEmpty else { return nil }
         let message =
             environment.map { "\(app.name) would be a new app on this cluster, for the environment \($0)" }
@@ -61,20 +63,22 @@ extension ComposeProject {
     /// - Parameter isSameProject: Whether Git shows that the app comes from this repository.
     func checkFiles(against deployed: App?, isSameProject: Bool) throws {
         let remembered = deployed.flatMap(FileSelection.init)
-        if let remembered, let selection = document.selection, remembered != selection, !document.knowsRememberedFiles {
+        if let remembered, let selection = document.compose?.selection, remembered != selection,
+            !document.knowsRememberedFiles
+        {
             throw StellarError(
                 .failedPrecondition,
                 "\(app.name) was deployed with \(remembered). Load its project with ClusterClient.project(in:options:)"
             )
         }
-        if let override = document.impliedOverride, remembered?.files != document.selection?.files {
+        if let override = document.compose?.impliedOverride, remembered?.files != document.compose?.selection.files {
             throw StellarError(
                 .failedPrecondition,
                 "\(override.name) is usually for development, and \(app.name) does not use it. Name the files to deploy"
             )
         }
-        guard let deployed, document.selection != nil else { return }
-        if let site = deployed.site, site.name != document.site {
+        guard let deployed, document.compose != nil else { return }
+        if let site = deployed.site, site.name != self.site {
             throw StellarError(
                 .alreadyExists,
                 "the app \(app.name) is the site \(site.name) of \(site.project), so this deploy would replace it. "
@@ -85,7 +89,7 @@ extension ComposeProject {
         // An app of the same repository can become an environment or a site.
         guard
             old != new && remembered?.environment != nil
-                || (old != new || deployed.site?.name != document.site) && !isSameProject
+                || (old != new || deployed.site?.name != site) && !isSameProject
         else { return }
         let owner =
             remembered?.environment.map { "is the environment \($0) of a project" } ?? "belongs to another project"
@@ -97,13 +101,12 @@ extension ComposeProject {
 
     /// Throws if the app would write to a host directory in which another environment of the project keeps data.
     func checkHostDirectories(with client: ClusterClient) async throws {
-        guard let base = document.baseName, app.services.contains(where: { !$0.dataFolders.isEmpty }) else {
+        guard let base = document.compose?.baseName, app.services.contains(where: { !$0.dataFolders.isEmpty }) else {
             return
         }
         let plain = Name.app(forProject: base)
         for status in try await client.apps().knownItems
-        where status.name != app.name && "\(status.name)-".hasPrefix("\(plain)-") && status.site?.name == document.site
-        {
+        where status.name != app.name && "\(status.name)-".hasPrefix("\(plain)-") && status.site?.name == site {
             let name = status.name
             guard let other = try await client.existingApp(name)?.definition.decodedSpec else { continue }
             let theirs = FileSelection(of: other)?.environment

@@ -99,7 +99,7 @@ struct ProjectComparison {
                 && (used.contains(name)
                     ? origin(of: value) != .shared : origin(of: value) == .serviceFile && hasServiceFile)
         }.keys.sorted()
-        if let file = document.missingEnvFile, let names = unset.filter(used.contains).nonEmpty {
+        if let file = document.compose?.missingEnvFile, let names = unset.filter(used.contains).nonEmpty {
             throw ComposeError(
                 "\(app) was deployed with \(names.joined(separator: ", ")) from \(file), which this checkout lacks. "
                     + "Copy that file here, or set these variables"

@@ -285,7 +285,7 @@ extension ComposeProject {
             isFile[volume.destination] = volume.isFile
         }
         return isFile.filter { $0.key.isPath(below: destination) }.reduce(into: [:]) { points, inner in
-            let relative = inner.key.pathParts.dropFirst(destination.pathParts.count).joined(separator: "/")
+            let relative = inner.key.path(inside: destination)
             points[relative] =
                 inner.value || document.reader.kind(of: "\(path)/\(relative)") == .file ? .file : .directory
         }

@@ -5,19 +5,19 @@ import SwiftProtobuf
 
 /// Makes a deploy use the images that another environment of its project is running.
 struct Promotion: Sendable {
-    /// The name of that environment's app.
-    let source: String
-    /// The commit that those images were deployed from.
-    let commit: GitCommit?
+    /// The other environment's app, and the commit that it was deployed from.
+    typealias Source = (app: String, commit: GitCommit?)
+
+    let source: Source
     /// The source's image for each tag that the app gets. Only the app that owns a pushed image may run it.
     private(set) var copies: [String: String] = [:]
 
     /// Replaces the builds of an app with the other environment's images.
     init(from name: String, to app: inout App, of document: AppDocument, client: ClusterClient) async throws {
-        guard let base = document.baseName else {
+        guard let base = document.compose?.baseName else {
             throw StellarError(.invalidArgument, "only a compose project has environments to promote from")
         }
-        source = Name.app(forProject: try ProjectEnvironment(name).project(for: base))
+        let source = Name.app(forProject: try ProjectEnvironment(name).project(for: base))
         guard source != app.name else {
             throw StellarError(
                 .invalidArgument,
@@ -34,7 +34,7 @@ struct Promotion: Sendable {
                 "cannot promote \(source), because it \(state). See: \(Remedy("why", source))"
             )
         }
-        commit = Provenance(running.definition.provenance)?.commit
+        self.source = (source, Provenance(running.definition.provenance)?.commit)
         for (index, service) in app.services.enumerated() {
             let digest = running.services.first { ContainerID($0.name)?.service == service.name }?.imageDigest.nonEmpty
             let tested = spec.service(named: service.name).flatMap { ImageReference($0.image) }

@@ -103,9 +103,7 @@ struct VolumeSeeds: Sendable {
                 )
             }
             guard access(path, F_OK) == 0 else { throw invalid("does not exist") }
-            requested[id, default: []].append(
-                Array(path.pathParts.dropFirst(top.pathParts.count).joined(separator: "/").utf8)
-            )
+            requested[id, default: []].append(Array(path.path(inside: top).utf8))
         }
         for (id, volume) in volumes.sorted(by: { $0.key < $1.key }) {
             let path = try project.localPath(of: volume)
@@ -419,7 +417,7 @@ extension ComposeProject {
                 Set($0.volumes.map(\.name)).isSuperset(of: [outer.name, volume.name])
             }
             guard path.isPath(below: top), isMounted else { return }
-            inside[path.pathParts.dropFirst(top.pathParts.count).joined(separator: "/")] = volume
+            inside[path.path(inside: top)] = volume
         }
     }
 }

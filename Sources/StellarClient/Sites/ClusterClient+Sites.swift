@@ -44,12 +44,10 @@ extension ClusterClient {
     }
 
     /// Returns what ``rollBack(deploy:of:sites:allowingMigratedData:progress:)`` would do at each site that can go back.
-    public func plan(
-        rollingBackDeploy deploy: String,
-        of project: String,
-        sites names: [String] = []
-    ) async throws -> [(site: Site, plan: DeployPlan)] {
-        let running = try await select(names, of: project).compactMap(\.site).filter { $0.deploy == deploy }
+    ///
+    /// Get the sites from ``sites(of:)``.
+    public func plan(rollingBackDeploy deploy: String, at sites: [Site]) async -> [(site: Site, plan: DeployPlan)] {
+        let running = sites.filter { $0.deploy == deploy }
         return await running.mapConcurrently { site in (try? await plan(rollingBack: site.app)).map { (site, $0) } }
             .compactMap(\.self)
     }
@@ -71,6 +69,7 @@ extension ClusterClient {
         allowingMigratedData: Bool = false,
         progress: @escaping SiteProgress = { _ in }
     ) async throws -> SitesResult {
+        // List the sites again, because somebody may have deployed since the plan.
         let sites = try await select(names, of: project).compactMap(\.site)
         let results = await sites.mapConcurrently { site in
             guard site.deploy == deploy else {

@@ -94,17 +94,13 @@ public struct SitesDeployment: Sendable {
         guard let project = outline.app, let composeName = outline.composeName, let siteFiles = outline.sites else {
             throw outline.problem ?? ComposeError("sites need a compose project; run the command in its directory")
         }
-        guard let names = names.nonEmpty.map({ Set($0).sorted() }) ?? siteFiles.names.nonEmpty else {
-            throw ComposeError("this project has no sites. For each one, create a file \(siteFiles.path(of: "NAME"))")
-        }
-        if let name = names.first(where: { !siteFiles.names.contains($0) }) {
-            throw ComposeError("this project has no site \(quoted(name)): \(siteFiles.path(of: name)) does not exist")
-        }
+        let names = try siteFiles.select(names)
+        let defined = siteFiles.names()
         self.client = client
         self.project = project
         async let listedNodes = client.nodes()
         let (apps, nodes) = try await (client.sites(of: project), listedNodes)
-        leftOut = apps.compactMap(\.site).filter { !siteFiles.names.contains($0.name) }.map {
+        leftOut = apps.compactMap(\.site).filter { !defined.contains($0.name) }.map {
             SiteResult($0, .orphaned, reason: "its site file is gone. To remove the app: \(Remedy("rm", $0.app))")
         }
         var targets: [Target] = []
@@ -142,17 +138,10 @@ public struct SitesDeployment: Sendable {
         }
         var hosts: [String: [String]] = [:]
         for target in targets {
-            let services = target.project.app.services
-            for host in Set(services.flatMap(\.endpoints).filter { $0.protocol == .http }.compactMap(\.host)) {
-                hosts[host.lowercased(), default: []].append(target.site.name)
-            }
-            for service in services where !target.nodes.isEmpty {
-                let named = (service.node.map { [$0] } ?? []) + (service.placementPreference?.nodeIDs ?? [])
-                for node in named where !target.nodes.contains(where: { $0.node.id == node }) {
-                    problems.append(
-                        "\(target.site.app).\(service.name) would run on \(node), which is not at that site"
-                    )
-                }
+            for host in Set(target.project.app.domains) { hosts[host, default: []].append(target.site.name) }
+            guard !target.nodes.isEmpty else { continue }
+            problems += target.project.app.nodesNamed(outside: target.nodes.map(\.node.id)).map { service, node in
+                "\(target.site.app).\(service) would run on \(node), which is not at that site"
             }
         }
         return problems

@@ -3,17 +3,17 @@ import StellarCore
 
 /// A step of a deploy or a rollback of sites. Events of different sites can arrive at the same time.
 public enum SiteEvent: Sendable, Hashable {
-    /// A site's turn has come.
+    /// The change starts at a site.
     case started(site: String)
     /// A step at one site.
     case progress(site: String, DeployEvent)
-    /// A site's turn is over.
+    /// The change has ended at a site.
     case finished(SiteResult)
 }
 
 /// The result of a deploy or a rollback at one site.
 public struct SiteResult: ClusterResult {
-    /// How a site's turn ended. The cases that ``DeployError/Outcome`` has too mean the same.
+    /// The outcome at one site. The cases that it shares with ``DeployError/Outcome`` have the same meaning.
     public enum Outcome: String, Sendable, Codable {
         /// The site runs the new version.
         case succeeded
@@ -42,7 +42,7 @@ public struct SiteResult: ClusterResult {
     public var site: String { document["site"].text }
     /// The name of the site's app.
     public var app: String { document["name"].text }
-    /// How the site's turn ended.
+    /// The outcome at this site.
     public var outcome: Outcome { document["outcome"].word() ?? .failed }
     /// Why the site has not succeeded, for the user.
     public var reason: String? { document["reason"].string }

@@ -37,6 +37,11 @@ package struct ComposeLoader {
         context.reportUnsetVariables()
         project.sources = context.sources
         project.diagnostics = context.diagnostics
+        for (index, diagnostic) in project.diagnostics.enumerated() where diagnostic.isAboutUnsetVariable {
+            guard site == nil, project.sites?.names().isEmpty == false else { break }
+            project.diagnostics[index].message +=
+                ". To use the variables of the project's sites, add --sites or --site NAME"
+        }
         return project
     }
 
@@ -63,11 +68,8 @@ package struct ComposeLoader {
         }
         let sites = SiteFiles(in: directory, environment: projectEnvironment, files: files)
         // Otherwise a command for the site `staging` would act on that environment.
-        if let site, projectName == nil, !found.paths.isEmpty, !sites.names.contains(site) {
-            let file = context.displayName(of: sites.path(of: site))
-            return ProjectOutline(
-                problem: ComposeError("this project has no site \(quoted(site)): \(file) does not exist")
-            )
+        if let site, projectName == nil, !found.paths.isEmpty {
+            do { _ = try sites.select([site]) } catch { return ProjectOutline(problem: error) }
         }
         let model = ModelReader(
             context: context,
@@ -80,6 +82,7 @@ package struct ComposeLoader {
         return ProjectOutline(
             app: Name.app(forProject: withSite(name)),
             composeName: withSite(name),
+            nameWithoutSite: name,
             services: Normalizer.serviceSections.flatMap(keys),
             volumes: keys(of: "volumes"),
             sites: sites
@@ -226,6 +229,7 @@ package struct ComposeLoader {
             variables: nameVariables(of: found),
             context: context
         )
+        project.baseName = projectEnvironment?.base(of: project.name) ?? project.name
         if let site {
             guard check(site, of: project, context: context) else { return project }
             project.site = site

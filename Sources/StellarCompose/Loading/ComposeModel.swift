@@ -6,6 +6,8 @@ package import StellarCore
 package struct ComposeModel: Sendable {
     /// The project name, normalized as Compose does it. It may contain underscores.
     package var name: String
+    /// ``name`` without the environment and the site.
+    package var baseName = ""
     /// The absolute path of the project directory.
     package var directory: String
     /// The merged document, in the shape of `docker compose config --format json`. Its offsets point into ``sources``.
@@ -25,9 +27,9 @@ package struct ComposeModel: Sendable {
     package var impliedOverride: (name: String, files: [String])?
     /// The environments that the project has files for.
     package var environments: [ProjectEnvironment] = []
-    var sites: SiteFiles?
+    package var sites: SiteFiles?
     /// The site that the project was loaded for. It is the end of ``name``.
-    var site: String?
+    package var site: String?
     package var inputs: [ProjectInput] = []
     /// The file that each of the variables in ``environment`` comes from, if any.
     var variableFiles: [String: String] = [:]

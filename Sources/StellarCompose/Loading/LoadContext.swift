@@ -99,7 +99,9 @@ final class LoadContext {
             unsetVariables.count == 1
             ? "the variable \(names) is not set, so it is empty; set it in \(file), or write $$ for a literal $"
             : "the variables \(names) are not set, so they are empty; set them in \(file), or write $$ for a literal $"
-        diagnostics.append(Diagnostic(.warning, "", at: offset, message))
+        var diagnostic = Diagnostic(.warning, "", at: offset, message)
+        diagnostic.isAboutUnsetVariable = true
+        diagnostics.append(diagnostic)
     }
 
     /// Counts `size` bytes against the limit, and returns whether they fit.
@@ -232,7 +234,11 @@ final class LoadContext {
             let result = try interpolator.expand(text, lookup: lookup)
             return charge(interpolator.size, at: place.node.offset) ? result : nil
         } catch {
-            return charge(interpolator.size, at: place.node.offset) ? reject(place, error.description) : nil
+            guard charge(interpolator.size, at: place.node.offset) else { return nil }
+            var diagnostic = Diagnostic(.error, place.path, at: place.node.offset, error.description)
+            if case .required = error { diagnostic.isAboutUnsetVariable = true }
+            report(diagnostic)
+            return nil
         }
     }
 }

@@ -6,27 +6,54 @@ package struct SiteFiles: Sendable {
     static let variable = "SITE"
     private static let ending = ".env"
 
-    /// The absolute path of the directory with the environment's sites.
+    private let project: String
+    /// The directory with the environment's sites, relative to the project.
     private let directory: String
-    /// The names of the environment's sites, sorted.
-    package let names: [String]
-    /// The absolute paths of the site files of all environments.
-    package let allPaths: [String]
+    private let files: any ProjectFiles
 
+    /// Reads nothing yet, because most projects have no sites.
     init(in project: String, environment: ProjectEnvironment?, files: any ProjectFiles) {
-        func sites(in directory: String) -> [String] {
-            files.names(in: directory).filter { $0.hasSuffix(Self.ending) && !$0.hasPrefix(".") }.sorted()
-        }
+        self.project = project
+        directory = "sites" + (environment.flatMap { $0 == .production ? nil : "/\($0)" } ?? "")
+        self.files = files
+    }
+
+    /// Lists the names of the environment's sites, sorted. Blocking.
+    package func names() -> [String] {
+        siteFiles(in: LexicalPath.absolute(directory, in: project)).map { String($0.dropLast(Self.ending.count)) }
+            .sorted()
+    }
+
+    /// Lists the absolute paths of the site files of all environments. Blocking.
+    package func allPaths() -> [String] {
         let top = LexicalPath.absolute("sites", in: project)
-        directory = top + (environment.flatMap { $0 == .production ? nil : "/\($0)" } ?? "")
-        names = sites(in: directory).map { String($0.dropLast(Self.ending.count)) }.sorted()
         let environments = files.names(in: top).compactMap { try? ProjectEnvironment($0) }.map { "\(top)/\($0)" }
-        allPaths = ([top] + environments.sorted()).flatMap { directory in
-            sites(in: directory).map { "\(directory)/\($0)" }
+        return ([top] + environments.sorted()).flatMap { directory in
+            siteFiles(in: directory).map { "\(directory)/\($0)" }
         }
     }
 
-    package func path(of site: String) -> String { "\(directory)/\(site)\(Self.ending)" }
+    private func siteFiles(in directory: String) -> [String] {
+        files.names(in: directory).filter { $0.hasSuffix(Self.ending) && !$0.hasPrefix(".") }.sorted()
+    }
+
+    package func path(of site: String) -> String {
+        "\(LexicalPath.absolute(directory, in: project))/\(site)\(Self.ending)"
+    }
+
+    /// Returns the named sites, or with no names, all of them. Throws if one has no file, or if there are none.
+    package func select(_ chosen: [String]) throws(ComposeError) -> [String] {
+        let all = names()
+        if let name = Set(chosen).subtracting(all).min() {
+            throw ComposeError(
+                "this project has no site \(quoted(name)): \(directory)/\(name)\(Self.ending) does not exist"
+            )
+        }
+        guard !all.isEmpty else {
+            throw ComposeError("this project has no sites. For each one, create a file \(directory)/NAME\(Self.ending)")
+        }
+        return all.filter { chosen.isEmpty || chosen.contains($0) }
+    }
 
     /// Says why a site cannot have this name; nil if it can.
     static func problem(withName site: String, project: String, environments: [ProjectEnvironment]) -> String? {
@@ -46,7 +73,8 @@ package struct SiteFiles: Sendable {
 extension App {
     /// Labels the app with its site, and limits its services to the site's nodes.
     ///
-    /// A service that names its nodes keeps them. Only the cluster knows whether they are at the site.
+    /// A service that names its nodes keeps them, and the deploy checks ``nodesNamed(outside:)``. A pinned service gets the
+    /// label too, so that it stays at the site if the removal of its node unpins it.
     mutating func confine(to site: String) throws(ComposeError) {
         labels[Site.appLabel] = site
         for (index, service) in services.enumerated() {
@@ -62,9 +90,18 @@ extension App {
                     nil
                 }
             if let problem { throw ComposeError("\(service.name) cannot run at sites: \(problem)") }
-            guard service.node == nil, preference.nodeIDs.isEmpty || !preference.labels.isEmpty else { continue }
+            // A node needs only the name or the labels, so a first label would allow all of the site's nodes.
+            guard preference.nodeIDs.isEmpty || !preference.labels.isEmpty else { continue }
             preference.labels[Site.nodeLabel] = site
             services[index].placementPreference = preference
+        }
+    }
+
+    /// The nodes that the services name, other than those of the site. Labels do not limit such a node.
+    package func nodesNamed(outside siteNodes: [String]) -> [(service: String, node: String)] {
+        services.flatMap { service in
+            let named = (service.node.map { [$0] } ?? []) + (service.placementPreference?.nodeIDs ?? [])
+            return named.filter { !siteNodes.contains($0) }.map { (service.name, $0) }
         }
     }
 }

@@ -22,7 +22,12 @@ extension StringProtocol {
     }
 
     /// Returns whether this path is strictly inside the given directory.
-    package func isPath(below folder: some StringProtocol) -> Bool {
-        pathParts.count > folder.pathParts.count && isPath(atOrBelow: folder)
+    package func isPath(below directory: some StringProtocol) -> Bool {
+        pathParts.count > directory.pathParts.count && isPath(atOrBelow: directory)
+    }
+
+    /// This path relative to a directory that contains it.
+    package func path(inside directory: String) -> String {
+        pathParts.dropFirst(directory.pathParts.count).joined(separator: "/")
     }
 }

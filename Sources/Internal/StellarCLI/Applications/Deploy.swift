@@ -171,7 +171,8 @@ struct Deploy: Verb {
             }
             let docker = try fromDocker.map { try DockerHost($0) }
             if let docker, let draft = drafts.first { try docker.keepFiles(of: draft, in: &options) }
-            if drafts.first?.impliedOverride != nil, !likeOriginal, let override = options.drafts.first?.impliedOverride
+            if drafts.first?.compose?.impliedOverride != nil, !likeOriginal,
+                let override = options.drafts.first?.compose?.impliedOverride
             {
                 try options.chooseOverride(override, console: console)
             }

@@ -105,7 +105,7 @@ extension Verb {
             return try await read([app])
         } catch  where Failure(error, endpoint: nil).status == .notFound {
             guard try await resolver.deployedServices(app) == nil else { throw error }
-            let hasSites = resolver.project.sites?.names.isEmpty == false
+            let hasSites = resolver.project.sites?.names().isEmpty == false
             let advice = hasSites ? "its sites, add --sites" : "the whole cluster, add --all-apps"
             console.note("\(app) is not deployed. To cover \(advice).")
             return nil

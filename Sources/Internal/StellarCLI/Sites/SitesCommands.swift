@@ -62,7 +62,7 @@ extension ApplicationsRollback {
                 }
             )
         }
-        let plans = try await client.plan(rollingBackDeploy: deploy, of: project, sites: names)
+        let plans = await client.plan(rollingBackDeploy: deploy, at: sites)
         var risks = SiteMessages(siteCount: plans.count)
         for (site, plan) in plans { if let risk = plan.migrationRisk { risks.add(risk, of: site.name, app: site.app) } }
         for line in risks.lines { console.warn(line) }
