@@ -31,10 +31,9 @@ public struct IPv4Subnet: Sendable, Hashable, LosslessStringConvertible {
     ///
     /// - Throws: ``ParseError`` if `text` is not a valid subnet.
     public static func parse(_ text: String) throws(ParseError) -> IPv4Subnet {
-        let parts = text.split(separator: "/", omittingEmptySubsequences: false)
-        guard parts.count == 2, let address = IPv4Address(String(parts[0])), let length = Int(parts[1]),
-            String(length) == parts[1], let subnet = IPv4Subnet(containing: address, prefixLength: length)
-        else { throw ParseError(description: "invalid subnet \(quoted(text)): use IPv4 CIDR, such as 172.16.0.0/12") }
+        guard let (address, subnet) = parseInterface(text) else {
+            throw ParseError(description: "invalid subnet \(quoted(text)): use IPv4 CIDR, such as 172.16.0.0/12")
+        }
         guard subnet.network == address else {
             throw ParseError(description: "\(quoted(text)) has host bits set; the subnet is \(subnet)")
         }

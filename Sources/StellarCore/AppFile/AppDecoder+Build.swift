@@ -6,9 +6,7 @@ extension AppDecoder {
     mutating func build(_ fields: DocumentReader.Fields) -> ImageBuild? {
         guard let node = fields.node("build") else { return nil }
         if case .string(let context) = node.value { return ImageBuild(context: context) }
-        guard let inner = reader.object(node, fields.path("build"), of: "a build", known: AppSchema.build.names) else {
-            return nil
-        }
+        guard let inner = object("build", in: fields, of: "a build", schema: AppSchema.build) else { return nil }
         var build = ImageBuild(context: reader.string(inner, "context") ?? ".")
         build.dockerfile = reader.string(inner, "dockerfile")
         build.target = reader.string(inner, "target")
@@ -16,25 +14,17 @@ extension AppDecoder {
             if text.dropFirst().contains("=") {
                 build.args.append(text)
             } else {
-                reader.report(
-                    place.path,
-                    at: place.node.offset,
-                    "invalid build argument \(quoted(text)): use KEY=value"
-                )
+                report(place, "invalid build argument \(quoted(text)): use KEY=value")
             }
         }
         build.inlineDockerfile = reader.string(inner, "dockerfile_inline")
         if build.dockerfile != nil, build.inlineDockerfile != nil {
             let message = "\"dockerfile\" cannot be combined with \"dockerfile_inline\"; remove one of them"
-            reader.report(inner.path("dockerfile"), at: inner.offset("dockerfile"), message)
+            report("dockerfile", of: inner, message)
         }
         build.secrets = secretSources(inner)
         if withinLimit(Array(build.secrets), inner, "secrets"), build.secrets.values.contains(.generate) {
-            reader.report(
-                inner.path("secrets"),
-                at: inner.offset("secrets"),
-                "a build secret needs \"file\" or \"environment\""
-            )
+            report("secrets", of: inner, "a build secret needs \"file\" or \"environment\"")
         }
         build.additionalContexts = buildInputs(inner, "additional_contexts")
         build.ssh = buildInputs(inner, "ssh")
@@ -50,11 +40,7 @@ extension AppDecoder {
         let entries = reader.stringMap(fields, field)
         guard withinLimit(entries, fields, field) else { return [:] }
         for (name, _, place) in entries where !Name.isWord(name, marks: "_-.:/@") {
-            reader.report(
-                place.path,
-                at: place.node.offset,
-                "invalid name \(quoted(name)): use letters, digits and _-.:/@"
-            )
+            report(place, "invalid name \(quoted(name)): use letters, digits and _-.:/@")
         }
         return Dictionary(entries.map { ($0.key, $0.value) }) { $1 }
     }

@@ -6,20 +6,13 @@ extension AppDecoder {
             "driver": "logs are always stored on the replica's node, so remove it",
             "options": "use \"max_size\" and \"max_files\"",
         ]
-        guard let node = fields.node("logging"),
-            let inner = reader.object(
-                node,
-                fields.path("logging"),
-                of: "logging",
-                known: AppSchema.logging.names,
-                hints: hints
-            )
-        else { return limits }
+        guard let inner = object("logging", in: fields, of: "logging", schema: AppSchema.logging, hints: hints) else {
+            return limits
+        }
         if let size = bytes(inner, "max_size") {
             let range: ClosedRange<UInt64> = (64 << 10)...(1 << 40)
             if !range.contains(size) {
-                let message = "invalid log size of \(size) bytes: use 64KiB to 1TiB"
-                reader.report(inner.path("max_size"), at: inner.offset("max_size"), message)
+                report("max_size", of: inner, "invalid log size of \(size) bytes: use 64KiB to 1TiB")
             }
             limits.maxSize = size
         }
@@ -32,8 +25,7 @@ extension AppDecoder {
     mutating func stopSignal(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "stop_signal"), !text.isEmpty else { return nil }
         if SignalName.number(text) != nil { return text }
-        let message = "invalid signal \(quoted(text)): use a number, or a name such as \"SIGQUIT\""
-        reader.report(fields.path("stop_signal"), at: fields.offset("stop_signal"), message)
+        report("stop_signal", of: fields, "invalid signal \(quoted(text)): use a number, or a name such as \"SIGQUIT\"")
         return nil
     }
 
@@ -45,7 +37,7 @@ extension AppDecoder {
         let message =
             "invalid host name \(quoted(text)): use up to \(ContainerID.maximumLength) letters, digits, hyphens, "
             + "underscores and dots"
-        reader.report(fields.path("hostname"), at: fields.offset("hostname"), message)
+        report("hostname", of: fields, message)
         return nil
     }
 
@@ -72,8 +64,7 @@ extension AppDecoder {
             if Name.isAlias(String(name)), address == HostEntry.hostGateway || Self.isAddress(address) {
                 entries.append(HostEntry(name: String(name), address: address))
             } else {
-                let message = "invalid host entry \(quoted(text)): use NAME=ADDRESS, such as \"db=10.0.0.5\""
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "invalid host entry \(quoted(text)): use NAME=ADDRESS, such as \"db=10.0.0.5\"")
             }
         }
         return entries
@@ -114,8 +105,7 @@ extension AppDecoder {
             ("update", service.update.order == .startFirst, "two replicas cannot share a port, so remove \"order\""),
         ]
         for (field, isSet, remedy) in problems where isSet {
-            let message = "conflicts with \"network\": \"host\"; \(remedy)"
-            reader.report(fields.path(field), at: fields.offset(field), message)
+            report(field, of: fields, "conflicts with \"network\": \"host\"; \(remedy)")
         }
     }
 
@@ -123,22 +113,13 @@ extension AppDecoder {
 
     /// Decodes `ulimits`. Each limit is a number, `"unlimited"`, or `{"soft": …, "hard": …}`.
     mutating func ulimits(_ fields: DocumentReader.Fields) -> [ProcessLimit] {
-        guard let node = fields.node("ulimits"),
-            let inner = reader.object(
-                node,
-                fields.path("ulimits"),
-                of: "ulimits",
-                known: ProcessLimit.knownNames
-            )
-        else { return [] }
+        guard let inner = object("ulimits", in: fields, of: "ulimits", schema: AppSchema.ulimits) else { return [] }
         return ProcessLimit.knownNames.compactMap { name in
             guard let node = inner.node(name) else { return nil }
             guard case .object = node.value else {
                 return ulimit(node, inner.path(name), name).map { ProcessLimit(name: name, soft: $0, hard: $0) }
             }
-            guard let pair = reader.object(node, inner.path(name), of: "a ulimit", known: AppSchema.ulimit.names) else {
-                return nil
-            }
+            guard let pair = object(name, in: inner, of: "a ulimit", schema: AppSchema.ulimit) else { return nil }
             let hard = pair.node("hard").flatMap { ulimit($0, pair.path("hard"), name) }
             let soft = pair.node("soft").flatMap { ulimit($0, pair.path("soft"), name) }
             guard let limit = soft ?? hard else {
@@ -146,7 +127,7 @@ extension AppDecoder {
                 return nil
             }
             guard limit <= hard ?? limit else {
-                reader.report(pair.path("soft"), at: pair.offset("soft"), "must not be greater than \"hard\"")
+                report("soft", of: pair, "must not be greater than \"hard\"")
                 return nil
             }
             return ProcessLimit(name: name, soft: limit, hard: hard ?? limit)
@@ -178,13 +159,9 @@ extension AppDecoder {
                 let message =
                     "invalid sysctl \(quoted(name)): a container can set only net.*, kernel.shm*, kernel.msg*, "
                     + "kernel.sem and fs.mqueue.*; set other parameters on the node"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
             } else if value.isEmpty || value.utf8.count > 256 || value.contains(where: \.isNewline) {
-                reader.report(
-                    place.path,
-                    at: place.node.offset,
-                    "invalid sysctl value \(quoted(value)): use one line of 1 to 256 bytes"
-                )
+                report(place, "invalid sysctl value \(quoted(value)): use one line of 1 to 256 bytes")
             } else {
                 parameters[name] = value
             }
@@ -207,13 +184,12 @@ extension AppDecoder {
                 let message =
                     "invalid device \(quoted(text)): use a path such as \"/dev/ttyUSB0\" or \"/dev/sdb:/dev/disk:rw\", "
                     + "or a CDI name such as \"nvidia.com/gpu=all\""
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
                 continue
             }
             let device = Device(source: paths[0], destination: paths.last, access: access)
             if devices.contains(where: { $0.destination == device.destination }) {
-                let message = "\(quoted(device.destination)) is given twice; keep one"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "\(quoted(device.destination)) is given twice; keep one")
             } else {
                 devices.append(device)
             }

@@ -15,7 +15,7 @@ extension AppDecoder {
                 key.http = place
             }
             if let first = seen.updateValue(place.path, forKey: key) {
-                reader.report(place.path, at: place.node.offset, "duplicates \(first); remove one of them")
+                report(place, "duplicates \(first); remove one of them")
             }
         }
         addUnpublishedPorts(fields, to: &endpoints)
@@ -33,7 +33,7 @@ extension AppDecoder {
             let message =
                 "invalid endpoint \(quoted(text)): use HOST:PORT/https or HOST:PORT/http with the "
                 + "container's port, such as \"shop.example.com:8080/https\""
-            reader.report(place.path, at: place.node.offset, message)
+            report(place, message)
             return nil
         }
         let offset = place.node.offset
@@ -53,7 +53,6 @@ extension AppDecoder {
 
     private mutating func endpoint(_ place: DocumentReader.Place) -> Endpoint? {
         if case .string(let text) = place.node.value { return endpoint(short: text, at: place) }
-        let known = AppSchema.endpoint.names
         let config = "put it in \"config\""
         let hints = [
             "tls": config, "timeouts": config, "limits": config, "proxy_upstream_headers": config,
@@ -61,7 +60,7 @@ extension AppDecoder {
             "basic_auth": config, "redirect": config, "forward_auth": config, "maintenance_page": config,
             "name": "use \"service\"",
         ]
-        guard let fields = reader.object(place.node, place.path, of: "an endpoint", known: known, hints: hints) else {
+        guard let fields = object(place, of: "an endpoint", schema: AppSchema.endpoint, hints: hints) else {
             return nil
         }
         let name = endpointName(fields)
@@ -80,7 +79,7 @@ extension AppDecoder {
         guard let name = requiredName(fields, "service", of: "the endpoint") else { return nil }
         guard name.utf8.count <= Self.maximumNameLength else {
             let message = "\(quoted(name)) has \(name.utf8.count) characters; the limit is \(Self.maximumNameLength)"
-            reader.report(fields.path("service"), at: fields.offset("service"), message)
+            report("service", of: fields, message)
             return nil
         }
         return name
@@ -112,19 +111,13 @@ extension AppDecoder {
     }
 
     private mutating func host(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?) -> String? {
-        let text: String
-        if fields.node("host") != nil {
-            guard let given = reader.string(fields, "host") else { return nil }
-            text = given
-        } else {
-            text = ""
-        }
+        guard let text = stringOrEmpty(fields, "host") else { return nil }
         if text.isEmpty {
             if kind == .http {
                 let message =
                     "is missing; set the host name to serve, such as \"www.example.com\", or set "
                     + "\"protocol\": \"tcp\" to bypass the proxy"
-                reader.report(fields.path("host"), at: fields.offset("host"), message)
+                report("host", of: fields, message)
             }
             return nil
         }
@@ -136,13 +129,13 @@ extension AppDecoder {
         let message =
             "invalid host name \(quoted(text)): use a name such as \"www.example.com\""
             + (hasPort ? ", without a port (the proxy's ports are set in the daemon configuration)" : "")
-        reader.report(fields.path("host"), at: fields.offset("host"), message)
+        report("host", of: fields, message)
         return nil
     }
 
     mutating func endpointPort(_ fields: DocumentReader.Fields) -> UInt16? {
         guard let node = fields.node("port") else {
-            reader.report(fields.path("port"), at: fields.offset("port"), "is missing; set a port (1-65535)")
+            report("port", of: fields, "is missing; set a port (1-65535)")
             return nil
         }
         return reader.port(node, fields.path("port"))

@@ -3,15 +3,13 @@ extension AppDecoder {
     ///
     /// - Parameter service: The service, whose mounts and volumes must not have the same destination as a file.
     mutating func files(_ fields: DocumentReader.Fields, of service: Service) -> [ServiceFile] {
-        let places = reader.list(fields, "files", of: "files")
-        guard withinLimit(places, fields, "files") else { return [] }
+        let places = limitedList(fields, "files", of: "files")
         var taken = Set((service.mounts.map(\.destination) + service.volumes.map(\.destination)).map(PathRule.normal))
         var files: [ServiceFile] = []
         for place in places {
             guard let file = file(place) else { continue }
             if !taken.insert(PathRule.normal(file.destination)).inserted {
-                let message = "\(quoted(file.destination)) is already the destination of a mount, a volume or a file"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "\(quoted(file.destination)) is already the destination of a mount, a volume or a file")
             }
             files.append(file)
         }
@@ -32,8 +30,8 @@ extension AppDecoder {
         var file = ServiceFile(content ?? .text(""), destination: destination ?? "")
         file.readOnly = reader.bool(fields, "read_only") ?? false
         file.mode = fileMode(fields)
-        file.uid = reader.integer(fields, "uid", "a user id", in: 0...UInt64(UInt32.max - 1)).map { UInt32($0) }
-        file.gid = reader.integer(fields, "gid", "a group id", in: 0...UInt64(UInt32.max - 1)).map { UInt32($0) }
+        file.uid = ownerID(fields, "uid", "a user id")
+        file.gid = ownerID(fields, "gid", "a group id")
         return content == nil || destination == nil ? nil : file
     }
 
@@ -48,7 +46,7 @@ extension AppDecoder {
         if name == "source", !text.isEmpty { return .source(text) }
         if text.isSHA256Digest { return .digest(text) }
         let expected = name == "source" ? "a path such as \"./nginx.conf\"" : "\"sha256:\" and 64 hexadecimal digits"
-        reader.report(fields.path(name), at: fields.offset(name), "expected \(expected), not \(quoted(text))")
+        report(name, of: fields, "expected \(expected), not \(quoted(text))")
         return nil
     }
 
@@ -56,8 +54,7 @@ extension AppDecoder {
     mutating func fileMode(_ fields: DocumentReader.Fields) -> UInt16? {
         guard let text = reader.string(fields, "mode") else { return nil }
         if text.first?.isNumber == true, let mode = UInt16(text, radix: 8), mode <= 0o777 { return mode }
-        let message = "invalid file mode \(quoted(text)): use octal digits from \"0000\" to \"0777\""
-        reader.report(fields.path("mode"), at: fields.offset("mode"), message)
+        report("mode", of: fields, "invalid file mode \(quoted(text)): use octal digits from \"0000\" to \"0777\"")
         return nil
     }
 }
@@ -77,21 +74,18 @@ extension ServiceFile {
 
     /// The file as an object of the app file.
     var node: JSONNode {
-        var members: [JSONNode.Member] = []
-        func add(_ name: String, _ value: JSONNode.Value?) {
-            if let value { members.append(JSONNode.Member(name, JSONNode(value))) }
-        }
+        var members = ObjectBuilder()
         switch content {
-        case .source(let path): add("source", .string(path))
-        case .text(let text): add("content", .string(text))
-        case .digest(let digest): add("digest", .string(digest))
+        case .source(let path): members.add("source", .string(path))
+        case .text(let text): members.add("content", .string(text))
+        case .digest(let digest): members.add("digest", .string(digest))
         }
-        add("destination", .string(destination))
-        add("read_only", readOnly ? .bool(true) : nil)
-        add("mode", mode.map { .string("0" + String($0, radix: 8)) })
-        add("uid", uid.map { .number("\($0)") })
-        add("gid", gid.map { .number("\($0)") })
-        return JSONNode(.object(members))
+        members.add("destination", .string(destination))
+        if readOnly { members.add("read_only", .bool(true)) }
+        if let mode { members.add("mode", .string("0" + String(mode, radix: 8))) }
+        if let uid { members.add("uid", .number("\(uid)")) }
+        if let gid { members.add("gid", .number("\(gid)")) }
+        return members.node
     }
 }
 

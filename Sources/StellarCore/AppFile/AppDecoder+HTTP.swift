@@ -8,15 +8,11 @@ extension AppDecoder {
     ]
 
     mutating func http(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?, host: String?) -> Endpoint.HTTP? {
-        guard let node = fields.node("config") else { return nil }
-        let path = fields.path("config")
-        let known = AppSchema.http.names
-        guard let inner = reader.object(node, path, of: "an endpoint's config", known: known, hints: Self.hints) else {
-            return nil
-        }
+        let schema = AppSchema.http
+        guard let inner = object("config", in: fields, of: "an endpoint's config", schema: schema, hints: Self.hints)
+        else { return nil }
         if let kind, kind != .http {
-            let message = "applies only to http endpoints; remove it, or set \"protocol\": \"http\""
-            reader.report(path, at: node.offset, message)
+            report("config", of: fields, "applies only to http endpoints; remove it, or set \"protocol\": \"http\"")
         }
         var http = Endpoint.HTTP()
         http.path = prefix(inner)
@@ -39,15 +35,15 @@ extension AppDecoder {
         http.compresses = reader.bool(inner, "compress") ?? false
         http.directives = directives(inner)
         if http.stripsPath, http.path.isEmpty {
-            reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), "has no effect without \"path\"")
+            report("strip_path", of: inner, "has no effect without \"path\"")
         }
         if http.stripsPath, http.redirect != nil {
             let message = "cannot be combined with \"redirect\", which keeps the path; remove one of them"
-            reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), message)
+            report("strip_path", of: inner, message)
         }
         if http.skipsVerification, http.upstream != .https {
             let message = "applies only to replicas that serve HTTPS; set \"upstream\": \"https\", or remove it"
-            reader.report(inner.path("insecure_skip_verify"), at: inner.offset("insecure_skip_verify"), message)
+            report("insecure_skip_verify", of: inner, message)
         }
         return http
     }
@@ -61,7 +57,7 @@ extension AppDecoder {
             let message =
                 "invalid value \(quoted(text)): use true, false, \"internal\" or an object with \"certificate\" and "
                 + "\"key\""
-            reader.report(fields.path("tls"), at: node.offset, message)
+            report("tls", of: fields, message)
             return nil
         case .object:
             let known = AppSchema.certificate.names
@@ -77,12 +73,12 @@ extension AppDecoder {
 
     private mutating func file(_ fields: DocumentReader.Fields, _ field: String) -> String? {
         guard fields.node(field) != nil else {
-            reader.report(fields.path(field), at: fields.offset(field), "is missing; set the path of a PEM file")
+            report(field, of: fields, "is missing; set the path of a PEM file")
             return nil
         }
         guard let path = reader.string(fields, field) else { return nil }
         guard let problem = PathRule.problem(with: path) else { return path }
-        reader.report(fields.path(field), at: fields.offset(field), problem)
+        report(field, of: fields, problem)
         return nil
     }
 
@@ -97,11 +93,7 @@ extension AppDecoder {
             path.hasPrefix("/") && path.utf8.count <= Self.maximumPathBytes
             && parts.dropFirst().allSatisfy { $0 != "." && $0 != ".." && Name.isWord($0, marks: "-._~") }
         if isPath { return path }
-        reader.report(
-            fields.path("path"),
-            at: fields.offset("path"),
-            "invalid path prefix \(quoted(text)): use a path such as \"/api\""
-        )
+        report("path", of: fields, "invalid path prefix \(quoted(text)): use a path such as \"/api\"")
         return ""
     }
 
@@ -111,7 +103,7 @@ extension AppDecoder {
             _ = try HumanSize.parse(limits)
             return limits
         } catch {
-            reader.report(fields.path("limits"), at: fields.offset("limits"), error.description)
+            report("limits", of: fields, error.description)
             return ""
         }
     }
@@ -121,10 +113,10 @@ extension AppDecoder {
         var headers: [String: String] = [:]
         for (key, value, place) in reader.stringMap(fields, field) {
             if !Self.isHeaderName(key) {
-                reader.report(place.path, at: place.node.offset, "invalid HTTP header name \(quoted(key))")
+                report(place, "invalid HTTP header name \(quoted(key))")
             } else if value.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) {
                 let message = "the value of header \(quoted(key)) contains a line break or control character; remove it"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
             } else {
                 headers[key] = value
             }
@@ -135,13 +127,7 @@ extension AppDecoder {
     /// Returns whether `text` is a token (RFC 9110, section 5.6.2). `?` is also allowed, because Caddy uses `+`, `-`
     /// and `?` as header name prefixes.
     private static func isHeaderName(_ text: String) -> Bool {
-        let marks = "!#$%&'*+-.^_`|~?"
-        return !text.isEmpty && text.utf8.count <= 256
-            && text.unicodeScalars.allSatisfy {
-                $0.isASCII
-                    && ($0.properties.isAlphabetic || $0.properties.numericType != nil
-                        || marks.unicodeScalars.contains($0))
-            }
+        text.utf8.count <= 256 && Name.isWord(text, marks: "!#$%&'*+-.^_`|~?")
     }
 
     /// The maximum total size of an endpoint's directives. Caddy parses them again on every configuration change.
@@ -150,8 +136,7 @@ extension AppDecoder {
     private mutating func directives(_ fields: DocumentReader.Fields) -> [String] {
         let directives = reader.strings(fields, "caddy", of: "directives").map(\.text)
         if directives.reduce(0, { $0 + $1.utf8.count }) <= Self.maximumDirectiveBytes { return directives }
-        let message = "is longer than \(Self.maximumDirectiveBytes) bytes"
-        reader.report(fields.path("caddy"), at: fields.offset("caddy"), message)
+        report("caddy", of: fields, "is longer than \(Self.maximumDirectiveBytes) bytes")
         return []
     }
 
@@ -161,11 +146,11 @@ extension AppDecoder {
         guard let node = fields.node("allow") else { return [] }
         let networks = reader.strings(fields, "allow", of: "networks").map(\.text)
         if case .array(let items) = node.value, !(1...Self.maximumNetworks).contains(items.count) {
-            reader.report(fields.path("allow"), at: node.offset, "must list 1 to \(Self.maximumNetworks) networks")
+            report("allow", of: fields, "must list 1 to \(Self.maximumNetworks) networks")
         }
         for network in networks where !Self.isNetwork(network) {
             let message = "invalid network \(quoted(network)): use an IP address, or a range such as \"10.0.0.0/8\""
-            reader.report(fields.path("allow"), at: node.offset, message)
+            report("allow", of: fields, message)
         }
         return networks
     }
@@ -176,13 +161,7 @@ extension AppDecoder {
         let length = text.dropFirst(address.count)
         let isIPv4 = IPv4Address(address) != nil
         guard length.isEmpty || (0...(isIPv4 ? 32 : 128)).contains(where: { length == "/\($0)" }) else { return false }
-        if isIPv4 { return true }
-        let halves = address.split(separator: "::", omittingEmptySubsequences: false)
-        let groups = halves.filter { !$0.isEmpty }.flatMap {
-            $0.split(separator: ":", omittingEmptySubsequences: false)
-        }
-        return (halves.count == 1 && groups.count == 8 || halves.count == 2 && groups.count < 8)
-            && groups.allSatisfy { (1...4).contains($0.count) && $0.allSatisfy { $0.isASCII && $0.isHexDigit } }
+        return isIPv4 || Record.isIPv6(address) && !address.contains(".")
     }
 
     /// The length of a bcrypt hash: a prefix such as `$2a$14$`, and 53 characters.
@@ -197,9 +176,8 @@ extension AppDecoder {
             if name.isEmpty || name.utf8.contains(where: { $0 < 0x20 || ":{".utf8.contains($0) })
                 || name.utf8.count > 256
             {
-                reader.report(
-                    place.path,
-                    at: place.node.offset,
+                report(
+                    place,
                     "invalid user name \(quoted(name)): use 1 to 256 bytes without \":\", \"{\" or control characters"
                 )
             } else if !hash.hasPrefix("$2") || hash.utf8.count != Self.hashBytes
@@ -207,7 +185,7 @@ extension AppDecoder {
             {
                 let message =
                     "only bcrypt password hashes are supported; create one with htpasswd -nB USER or caddy hash-password"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
             } else {
                 users[name] = hash
                 // Go's parser takes the two digits at a fixed position, whatever surrounds them.
@@ -215,8 +193,7 @@ extension AppDecoder {
                 guard
                     hash.hasPrefix("$2$") || !prefixes.contains(where: { hash.utf8.dropFirst(3).starts(with: $0.utf8) })
                 else { continue }
-                let message = "the bcrypt cost must be from 4 to \(Self.maximumHashCost); use: caddy hash-password"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "the bcrypt cost must be from 4 to \(Self.maximumHashCost); use: caddy hash-password")
             }
         }
         return users

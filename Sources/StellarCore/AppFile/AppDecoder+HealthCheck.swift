@@ -2,10 +2,6 @@
 extension AppDecoder {
     /// The valid range of health check intervals and timeouts.
     static let healthTimes = Duration.milliseconds(100)...Duration.seconds(86_400)
-    private static let healthHints = [
-        "test": "use \"command\"", "disable": "use \"type\": \"none\"", "url": "use \"port\" and \"path\"",
-    ]
-
     /// The fields that each type of probe accepts.
     private static let probes: [String: [String]] = [
         "exec": ["command"], "tcp": ["port"], "http": ["port", "path", "headers", "status", "body"],
@@ -13,11 +9,13 @@ extension AppDecoder {
     ]
 
     mutating func healthCheck(_ fields: DocumentReader.Fields) -> HealthCheck? {
-        let known = AppSchema.healthCheck.names
-        let path = fields.path("health_check")
-        guard let node = fields.node("health_check"),
-            let inner = reader.object(node, path, of: "a health check", known: known, hints: Self.healthHints)
-        else { return nil }
+        let hints = [
+            "test": "use \"command\"", "disable": "use \"type\": \"none\"", "url": "use \"port\" and \"path\"",
+        ]
+        let schema = AppSchema.healthCheck
+        guard let inner = object("health_check", in: fields, of: "a health check", schema: schema, hints: hints) else {
+            return nil
+        }
         let probe = probe(inner)
         var check = HealthCheck(probe: probe ?? .none)
         check.interval = reader.duration(inner, "interval", in: Self.healthTimes) ?? check.interval
@@ -41,14 +39,13 @@ extension AppDecoder {
         guard let own = Self.probes[type] else {
             let message =
                 "invalid health check type \(quoted(type)): use \"exec\", \"tcp\", \"http\", \"grpc\" or \"none\""
-            reader.report(fields.path("type"), at: fields.offset("type"), message)
+            report("type", of: fields, message)
             return nil
         }
         let all = Self.probes.values.flatMap { $0 }
         for field in AppSchema.healthCheck.names
         where fields.node(field) != nil && all.contains(field) && !own.contains(field) {
-            let message = "does not apply to a health check of type \"\(type)\"; remove it"
-            reader.report(fields.path(field), at: fields.offset(field), message)
+            report(field, of: fields, "does not apply to a health check of type \"\(type)\"; remove it")
         }
         switch type {
         case "none": return HealthCheck.Probe.none
@@ -56,8 +53,7 @@ extension AppDecoder {
         default: break
         }
         guard let node = fields.node("port") else {
-            let message = "is missing; a health check needs \"port\" or \"command\""
-            reader.report(fields.path("port"), at: fields.offset("port"), message)
+            report("port", of: fields, "is missing; a health check needs \"port\" or \"command\"")
             return nil
         }
         let port = reader.port(node, fields.path("port"))
@@ -78,8 +74,7 @@ extension AppDecoder {
     private mutating func command(_ fields: DocumentReader.Fields) -> [String]? {
         let command = limitedStrings(fields, "command").map(\.text)
         if let program = command.first, !program.isEmpty { return command }
-        let message = "is empty; set the command to run and its arguments"
-        reader.report(fields.path("command"), at: fields.offset("command"), message)
+        report("command", of: fields, "is empty; set the command to run and its arguments")
         return nil
     }
 
@@ -87,8 +82,7 @@ extension AppDecoder {
         guard fields.node("path") != nil else { return "/" }
         guard let text = reader.string(fields, "path") else { return nil }
         guard text.hasPrefix("/"), text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            let message = "invalid URL path \(quoted(text)): use a path such as \"/healthz\""
-            reader.report(fields.path("path"), at: fields.offset("path"), message)
+            report("path", of: fields, "invalid URL path \(quoted(text)): use a path such as \"/healthz\"")
             return nil
         }
         return text
@@ -97,11 +91,7 @@ extension AppDecoder {
     /// `200`, `"200"` or `"200-299"`.
     private mutating func statuses(_ fields: DocumentReader.Fields) -> ClosedRange<Int>? {
         guard let node = fields.node("status") else { return HealthCheck.Request.defaultStatus }
-        let text: String
-        switch node.value {
-        case .number(let number): text = number
-        case .string(let string): text = string
-        default:
+        guard let text = node.scalar else {
             reader.expected("an HTTP status such as 200 or \"200-299\"", node, fields.path("status"))
             return nil
         }
@@ -110,7 +100,7 @@ extension AppDecoder {
             bounds.allSatisfy((100...599).contains)
         else {
             let message = "invalid HTTP status \(quoted(text)): use a code such as 200 or a range such as \"200-299\""
-            reader.report(fields.path("status"), at: node.offset, message)
+            report("status", of: fields, message)
             return nil
         }
         return first...last
@@ -122,15 +112,14 @@ extension AppDecoder {
     private mutating func grpcService(_ fields: DocumentReader.Fields) -> String {
         let name = text(fields, "service", atMost: 256)
         if name.isEmpty || Name.isWord(Substring(name), marks: "._-/") { return name }
-        let message = "invalid gRPC service name \(quoted(name)): use a name such as \"shop.v1.Cart\""
-        reader.report(fields.path("service"), at: fields.offset("service"), message)
+        report("service", of: fields, "invalid gRPC service name \(quoted(name)): use a name such as \"shop.v1.Cart\"")
         return ""
     }
 
     private mutating func text(_ fields: DocumentReader.Fields, _ field: String, atMost limit: Int) -> String {
         guard let text = reader.string(fields, field) else { return "" }
         if text.utf8.count <= limit { return text }
-        reader.report(fields.path(field), at: fields.offset(field), "is longer than \(limit) bytes")
+        report(field, of: fields, "is longer than \(limit) bytes")
         return ""
     }
 }

@@ -7,9 +7,9 @@ extension AppDecoder {
             report("job", of: fields, "has no value; for a job that runs in each deploy, write {}")
         }
         let hints = ["cron": "use \"schedule\"", "triggers": "use \"schedule\" or \"manual\""]
-        guard let node = fields.node("job"),
-            let inner = reader.object(node, fields.path("job"), of: "a job", known: AppSchema.job.names, hints: hints)
-        else { return nil }
+        guard let inner = object("job", in: fields, of: "a job", schema: AppSchema.job, hints: hints) else {
+            return nil
+        }
         var job = JobPolicy()
         if let text = reader.string(inner, "schedule") {
             do { job.schedule = try CronSchedule(text) } catch { report("schedule", of: inner, error.description) }
@@ -50,15 +50,7 @@ extension AppDecoder {
             return []
         }
         return places.compactMap { place in
-            guard
-                let inner = reader.object(
-                    place.node,
-                    place.path,
-                    of: "a step",
-                    known: AppSchema.step.names,
-                    hints: hints
-                )
-            else { return nil }
+            guard let inner = object(place, of: "a step", schema: AppSchema.step, hints: hints) else { return nil }
             var step = PreStartStep(command: limitedStrings(inner, "command").map(\.text))
             if step.command.first ?? "" == "" {
                 report("command", of: inner, "must be a command, such as [\"./manage.py\", \"migrate\"]")
@@ -126,17 +118,10 @@ extension AppDecoder {
     }
 
     private mutating func reportDependency(of service: DocumentReader.Place, _ message: String) {
-        var offset = service.node.offset
-        if case .object(let members) = service.node.value, let field = members.first(where: { $0.name == "depends_on" })
-        {
-            offset = field.offset
-        }
+        let offset = service.node.objectMembers?.first { $0.name == "depends_on" }?.offset ?? service.node.offset
         reader.report(service.path + ".depends_on", at: offset, message)
     }
 
-    private mutating func report(_ field: String, of fields: DocumentReader.Fields, _ message: String) {
-        reader.report(fields.path(field), at: fields.offset(field), message)
-    }
 }
 
 extension App {

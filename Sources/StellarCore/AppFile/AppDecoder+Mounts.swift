@@ -1,22 +1,14 @@
 extension AppDecoder {
     mutating func mounts(_ fields: DocumentReader.Fields) -> [Mount] {
-        let places = reader.list(fields, "mounts", of: "mounts")
-        guard withinLimit(places, fields, "mounts") else { return [] }
-        var mounts: [Mount] = []
+        let places = limitedList(fields, "mounts", of: "mounts")
         var taken: [String: String] = [:]
-        for place in places {
-            if let mount = mount(place, &taken) { mounts.append(mount) }
-        }
-        return mounts
+        return places.compactMap { mount($0, &taken) }
     }
 
     /// - Parameter taken: the destinations of earlier mounts, each with the path of its mount in the document.
     private mutating func mount(_ place: DocumentReader.Place, _ taken: inout [String: String]) -> Mount? {
-        let known = AppSchema.mount.names
         let hints = ["target": "use \"destination\"", "read_only": "use \"options\": [\"ro\"]"]
-        guard let fields = reader.object(place.node, place.path, of: "a mount", known: known, hints: hints) else {
-            return nil
-        }
+        guard let fields = object(place, of: "a mount", schema: AppSchema.mount, hints: hints) else { return nil }
         let type = type(fields)
         let source = source(fields, type: type)
         let destination = destination(fields)
@@ -24,7 +16,7 @@ extension AppDecoder {
             let key = PathRule.normal(destination)
             if let first = taken[key] {
                 let message = "\(quoted(destination)) is already the destination of \(first); use another path"
-                reader.report(fields.path("destination"), at: fields.offset("destination"), message)
+                report("destination", of: fields, message)
             } else {
                 taken[key] = place.path
             }
@@ -32,11 +24,7 @@ extension AppDecoder {
         let options = options(fields, isBind: type == "bind")
         let creates = reader.bool(fields, "create") ?? false
         if creates, let type, type != "bind" {
-            reader.report(
-                fields.path("create"),
-                at: fields.offset("create"),
-                "applies only to bind mounts, not to \(type)"
-            )
+            report("create", of: fields, "applies only to bind mounts, not to \(type)")
         }
         guard let type, let source, let destination else { return nil }
         let mount = Mount(
@@ -53,43 +41,34 @@ extension AppDecoder {
     private mutating func checkContent(_ mount: Mount, _ fields: DocumentReader.Fields) {
         if mount.contentPath == nil, mount.contentImage == nil {
             let message = "must be a path in the project, such as \"./site\", or a pushed image with its digest"
-            reader.report(fields.path("source"), at: fields.offset("source"), message)
+            report("source", of: fields, message)
         }
         if !mount.options.isEmpty {
-            let message = "does not apply to content mounts, which are always read-only"
-            reader.report(fields.path("options"), at: fields.offset("options"), message)
+            report("options", of: fields, "does not apply to content mounts, which are always read-only")
         }
     }
 
     /// Decodes the mount type, which defaults to `bind`.
     private mutating func type(_ fields: DocumentReader.Fields) -> String? {
-        guard fields.node("type") != nil else { return "bind" }
-        guard let text = reader.string(fields, "type") else { return nil }
+        guard let text = stringOrEmpty(fields, "type") else { return nil }
         if text.isEmpty { return "bind" }
         guard Mount.knownTypes.contains(text) else {
             let message = "invalid mount type \(quoted(text)): use one of \(Mount.knownTypes.joined(separator: ", "))"
-            reader.report(fields.path("type"), at: fields.offset("type"), message)
+            report("type", of: fields, message)
             return nil
         }
         return text
     }
 
     private mutating func source(_ fields: DocumentReader.Fields, type: String?) -> String? {
-        let text: String
-        if fields.node("source") != nil {
-            guard let given = reader.string(fields, "source") else { return nil }
-            text = given
-        } else {
-            text = ""
-        }
+        guard let text = stringOrEmpty(fields, "source") else { return nil }
         guard type == "bind" else { return text.isEmpty ? type : text }
         if text.isEmpty {
-            let message = "is missing; set the path on the node, such as \"/srv/data\""
-            reader.report(fields.path("source"), at: fields.offset("source"), message)
+            report("source", of: fields, "is missing; set the path on the node, such as \"/srv/data\"")
             return nil
         }
         if let problem = PathRule.problem(with: text) {
-            reader.report(fields.path("source"), at: fields.offset("source"), problem)
+            report("source", of: fields, problem)
             return nil
         }
         return text
@@ -97,8 +76,7 @@ extension AppDecoder {
 
     mutating func destination(_ fields: DocumentReader.Fields) -> String? {
         guard fields.node("destination") != nil else {
-            let message = "is missing; set the path in the container, such as \"/data\""
-            reader.report(fields.path("destination"), at: fields.offset("destination"), message)
+            report("destination", of: fields, "is missing; set the path in the container, such as \"/data\"")
             return nil
         }
         guard let text = reader.string(fields, "destination") else { return nil }
@@ -106,7 +84,7 @@ extension AppDecoder {
             PathRule.normal(text) == "/" && text.hasPrefix("/")
             ? "\"/\" is the image's root file system; use a path below it" : PathRule.problem(with: text)
         if let problem {
-            reader.report(fields.path("destination"), at: fields.offset("destination"), problem)
+            report("destination", of: fields, problem)
             return nil
         }
         return text
@@ -132,18 +110,15 @@ extension AppDecoder {
             // Docker spells it "readonly".
             let text = given == "readonly" ? "ro" : given
             if text.isEmpty || text.contains(where: { $0 == "," || $0.isWhitespace }) {
-                let message = "invalid mount option \(quoted(text)): write each option as its own string"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "invalid mount option \(quoted(text)): write each option as its own string")
             } else if isBind, !Self.bindOptions.contains(text) {
-                let message = "invalid bind mount option \(quoted(text)); for a read-only mount, use \"ro\""
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "invalid bind mount option \(quoted(text)); for a read-only mount, use \"ro\"")
             } else if !isBind, Mount.operations.contains(text) {
                 let message =
                     "invalid option \(quoted(text)) for this mount type; to mount a host directory, use type \"bind\""
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
             } else if let other = options.first(where: { opposites[text] == $0 || opposites[$0] == text }) {
-                let message = "\(quoted(text)) contradicts \(quoted(other)); keep one"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "\(quoted(text)) contradicts \(quoted(other)); keep one")
             } else {
                 options.append(text)
             }

@@ -2,14 +2,16 @@
 extension AppDecoder {
     /// Reports the fields that cannot be combined with a shared namespace.
     mutating func checkNamespaces(_ service: Service, _ fields: DocumentReader.Fields) {
-        func report(_ field: String, _ message: String) {
-            reader.report(fields.path(field), at: fields.offset(field), message)
-        }
+
         if service.userNamespace == .auto, service.pidNamespace == .host || service.ipcNamespace == .host {
-            report("userns", "conflicts with \"host\" in \"pid\" or \"ipc\"; remove one of the two")
+            report("userns", of: fields, "conflicts with \"host\" in \"pid\" or \"ipc\"; remove one of the two")
         }
         if service.ipcNamespace == .host, service.sysctls.keys.contains(where: { !$0.hasPrefix("net.") }) {
-            report("sysctls", "conflicts with \"ipc\": \"host\"; set kernel.* and fs.* parameters on the node")
+            report(
+                "sysctls",
+                of: fields,
+                "conflicts with \"ipc\": \"host\"; set kernel.* and fs.* parameters on the node"
+            )
         }
         guard let owner = service.networkOwner else { return }
         let move = "move it to \(owner)"
@@ -27,7 +29,7 @@ extension AppDecoder {
             ("update", service.update.order == .startFirst, "two replicas cannot share a port, so remove \"order\""),
         ]
         for problem in problems where problem.isSet {
-            report(problem.field, "conflicts with using the network of \(owner); \(problem.remedy)")
+            report(problem.field, of: fields, "conflicts with using the network of \(owner); \(problem.remedy)")
         }
     }
 

@@ -7,7 +7,10 @@ extension AppDecoder {
         switch node.value {
         case .bool(let on): return on ? .always : .never
         case .string: return condition(node, fields.path("restart")).map { RestartPolicy(condition: $0) }
-        case .object: return restartObject(node, fields.path("restart"))
+        case .object:
+            return object("restart", in: fields, of: "a restart policy", schema: AppSchema.restart).map {
+                restartObject($0)
+            }
         default:
             reader.expected(
                 "true, false, \"always\", \"on-failure\", \"never\" or an object",
@@ -35,9 +38,7 @@ extension AppDecoder {
     /// The maximum value of `max_retries`.
     static let maximumRetries: UInt64 = 1_000_000
 
-    private mutating func restartObject(_ node: JSONNode, _ path: String) -> RestartPolicy? {
-        let known = AppSchema.restart.names
-        guard let fields = reader.object(node, path, of: "a restart policy", known: known) else { return nil }
+    private mutating func restartObject(_ fields: DocumentReader.Fields) -> RestartPolicy {
         var policy = RestartPolicy()
         if let node = fields.node("condition") {
             policy.condition = condition(node, fields.path("condition")) ?? .always
@@ -49,7 +50,7 @@ extension AppDecoder {
         policy.maxDelay = maxDelay ?? max(policy.maxDelay, policy.delay)
         if let maxDelay, maxDelay < policy.delay {
             let message = "is shorter than \"delay\" (\(GoDuration.format(policy.delay))); raise it, or lower \"delay\""
-            reader.report(fields.path("max_delay"), at: fields.offset("max_delay"), message)
+            report("max_delay", of: fields, message)
         }
         return policy
     }
@@ -63,9 +64,8 @@ extension AppDecoder {
 
     mutating func update(_ fields: DocumentReader.Fields) -> UpdatePolicy {
         var policy = UpdatePolicy()
-        let (path, known) = (fields.path("update"), AppSchema.update.names)
-        guard let node = fields.node("update"),
-            let inner = reader.object(node, path, of: "an update policy", known: known, hints: Self.updateHints)
+        let schema = AppSchema.update
+        guard let inner = object("update", in: fields, of: "an update policy", schema: schema, hints: Self.updateHints)
         else { return policy }
         let most = 1...UInt64(AppFile.maximumReplicas)
         policy.maxParallel =
@@ -79,7 +79,7 @@ extension AppDecoder {
             inner.node("progress_deadline") != nil
         {
             let message = "must be longer than \"min_healthy_time\", or no replica can become ready in time"
-            reader.report(inner.path("progress_deadline"), at: inner.offset("progress_deadline"), message)
+            report("progress_deadline", of: inner, message)
         }
         policy.onFailure = choice(inner, "on_failure", "a failure action")
         return policy
@@ -93,14 +93,7 @@ extension AppDecoder {
     mutating func resources(_ fields: DocumentReader.Fields) -> Resources {
         var resources = Resources()
         let hints = ["cpus": "use \"cpu\"", "mem": "use \"memory\""]
-        guard let node = fields.node("resources"),
-            let inner = reader.object(
-                node,
-                fields.path("resources"),
-                of: "resources",
-                known: AppSchema.resources.names,
-                hints: hints
-            )
+        guard let inner = object("resources", in: fields, of: "resources", schema: AppSchema.resources, hints: hints)
         else { return resources }
         resources.cpuMillis = cpu(inner)
         resources.memory = memory(inner)
@@ -110,19 +103,13 @@ extension AppDecoder {
     }
 
     mutating func reservations(_ fields: DocumentReader.Fields, limits: Resources) -> Reservations {
-        guard let node = fields.node("reservations"),
-            let inner = reader.object(
-                node,
-                fields.path("reservations"),
-                of: "reservations",
-                known: AppSchema.reservations.names,
-                hints: ["cpus": "use \"cpu\""]
-            )
+        let hints = ["cpus": "use \"cpu\""]
+        let schema = AppSchema.reservations
+        guard let inner = object("reservations", in: fields, of: "reservations", schema: schema, hints: hints)
         else { return Reservations() }
         let reserved = Reservations(cpuMillis: cpu(inner), memory: bytes(inner, "memory"))
         if let memory = reserved.memory, let limit = limits.memory, memory > limit {
-            let message = "the reservation exceeds the memory limit; lower it, or raise the limit"
-            reader.report(inner.path("memory"), at: inner.offset("memory"), message)
+            report("memory", of: inner, "the reservation exceeds the memory limit; lower it, or raise the limit")
         }
         return reserved
     }
@@ -158,7 +145,7 @@ extension AppDecoder {
         let name = "oom_score_adj"
         guard let node = fields.node(name) else { return nil }
         if case .number(let text) = node.value, let score = Int(text), (-1000...1000).contains(score) { return score }
-        reader.report(fields.path(name), at: node.offset, "must be a whole number from -1000 to 1000")
+        report(name, of: fields, "must be a whole number from -1000 to 1000")
         return nil
     }
 
@@ -168,7 +155,7 @@ extension AppDecoder {
             let minimum = "\(Resources.minimumMemory >> 20)MiB"
             let message =
                 "\(bytes) bytes is too little memory to start a container; use at least \(minimum), or remove the limit"
-            reader.report(fields.path("memory"), at: fields.offset("memory"), message)
+            report("memory", of: fields, message)
             return nil
         }
         return bytes

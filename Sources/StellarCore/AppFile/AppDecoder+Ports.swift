@@ -1,8 +1,7 @@
 extension AppDecoder {
     /// Decodes entries such as `"8080:80"` or `{"port": "8080:80", "mode": "host"}`.
     mutating func ports(_ fields: DocumentReader.Fields) -> [PublishedPort] {
-        let places = reader.list(fields, "ports", of: "strings such as \"8080:80\"")
-        guard withinLimit(places, fields, "ports") else { return [] }
+        let places = limitedList(fields, "ports", of: "strings such as \"8080:80\"")
         return places.filter { $0.node.unpublishedPorts == nil }.compactMap { publishedPort($0) }
     }
 
@@ -26,12 +25,9 @@ extension AppDecoder {
             guard let text = reader.string(place.node, place.path) else { return nil }
             return parsedPort(text, place.path, at: place.node.offset)
         }
-        guard let fields = reader.object(place.node, place.path, of: "a port", known: AppSchema.port.names) else {
-            return nil
-        }
+        guard let fields = object(place, of: "a port", schema: AppSchema.port) else { return nil }
         guard fields.node("port") != nil else {
-            let message = "is missing; set a port mapping such as \"8080:80\""
-            reader.report(fields.path("port"), at: fields.offset("port"), message)
+            report("port", of: fields, "is missing; set a port mapping such as \"8080:80\"")
             return nil
         }
         guard let text = reader.string(fields, "port") else { return nil }
@@ -39,8 +35,7 @@ extension AppDecoder {
         guard let word = reader.string(fields, "mode"), !word.isEmpty else { return published }
         published?.mode = PublishedPort.Mode(rawValue: word.lowercased())
         if PublishedPort.Mode(rawValue: word.lowercased()) == nil {
-            let message = "invalid port mode \(quoted(word)): use \"host\" or \"mesh\""
-            reader.report(fields.path("mode"), at: fields.offset("mode"), message)
+            report("mode", of: fields, "invalid port mode \(quoted(word)): use \"host\" or \"mesh\"")
         }
         return published
     }
@@ -85,9 +80,7 @@ extension JSONNode {
 
     /// The positions of the published ports in this service's `ports`.
     fileprivate var indicesOfPublishedPorts: [Int] {
-        guard case .object(let members) = value,
-            case .array(let entries)? = members.first(where: { $0.name.lowercased() == "ports" })?.node.value
-        else { return [] }
+        let entries = objectMembers?.first { $0.name.lowercased() == "ports" }?.node.arrayElements ?? []
         return entries.indices.filter { entries[$0].unpublishedPorts == nil }
     }
 }

@@ -1,21 +1,17 @@
 extension AppDecoder {
-    /// The largest user or group id: (uid_t)-1 means "no change" in setresuid(2).
-    private static let maximumID = UInt64(UInt32.max) - 1
 
     mutating func process(_ fields: DocumentReader.Fields) -> Service.Process {
         var process = Service.Process()
-        let known = AppSchema.process.names
-        guard let node = fields.node("process"),
-            let inner = reader.object(node, fields.path("process"), of: "a process", known: known)
-        else { return process }
-        process.uid = reader.integer(inner, "uid", "a user id", in: 0...Self.maximumID).map { UInt32($0) }
-        process.gid = reader.integer(inner, "gid", "a group id", in: 0...Self.maximumID).map { UInt32($0) }
+        guard let inner = object("process", in: fields, of: "a process", schema: AppSchema.process) else {
+            return process
+        }
+        process.uid = ownerID(inner, "uid", "a user id")
+        process.gid = ownerID(inner, "gid", "a group id")
         process.user = user(inner)
         if case .string(let text)? = inner.node("user")?.value, !text.isEmpty,
             let other = ["uid", "gid"].first(where: { inner.node($0) != nil })
         {
-            let message = "\"user\" cannot be combined with \"\(other)\"; remove one of them"
-            reader.report(inner.path("user"), at: inner.offset("user"), message)
+            report("user", of: inner, "\"user\" cannot be combined with \"\(other)\"; remove one of them")
         }
         process.args = limitedStrings(inner, "args").map(\.text)
         if process.args.first == "" {
@@ -26,7 +22,7 @@ extension AppDecoder {
         if !process.args.isEmpty, let other = ["entrypoint", "command"].first(where: { inner.node($0) != nil }) {
             let message =
                 "cannot be combined with \"\(other)\", because \"args\" replaces both the entrypoint and the command"
-            reader.report(inner.path("args"), at: inner.offset("args"), message)
+            report("args", of: inner, message)
         }
         if process.entrypoint.first == "" {
             let message = "is empty; set the command to run"
@@ -40,7 +36,7 @@ extension AppDecoder {
     mutating func workdir(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "workdir"), !text.isEmpty else { return nil }
         guard let problem = PathRule.problem(with: text) else { return text }
-        reader.report(fields.path("workdir"), at: fields.offset("workdir"), problem)
+        report("workdir", of: fields, problem)
         return nil
     }
 
@@ -56,8 +52,7 @@ extension AppDecoder {
                     && part.unicodeScalars.allSatisfy { !$0.properties.isWhitespace && $0.value >= 0x20 && $0 != "/" }
             }
         guard fits else {
-            let message = "invalid user \(quoted(text)): use NAME, NAME:GROUP, UID or UID:GID"
-            reader.report(fields.path("user"), at: fields.offset("user"), message)
+            report("user", of: fields, "invalid user \(quoted(text)): use NAME, NAME:GROUP, UID or UID:GID")
             return nil
         }
         return text
@@ -69,13 +64,9 @@ extension AppDecoder {
         for (text, place) in limitedStrings(fields, "env", of: "strings such as \"KEY=value\"") {
             let key = String(text.prefix { $0 != "=" })
             if key.isEmpty || !text.contains("=") || key.contains(where: { $0.isWhitespace && $0 != " " }) {
-                reader.report(
-                    place.path,
-                    at: place.node.offset,
-                    "invalid environment variable \(quoted(text)): use \"KEY=value\""
-                )
+                report(place, "invalid environment variable \(quoted(text)): use \"KEY=value\"")
             } else if !seen.insert(key).inserted {
-                reader.report(place.path, at: place.node.offset, "the variable \(quoted(key)) is given twice; keep one")
+                report(place, "the variable \(quoted(key)) is given twice; keep one")
             } else {
                 entries.append(text)
             }
@@ -85,18 +76,13 @@ extension AppDecoder {
 
     mutating func capabilities(_ fields: DocumentReader.Fields) -> Capabilities {
         var capabilities = Capabilities()
-        guard let node = fields.node("capabilities"),
-            let inner = reader.object(
-                node,
-                fields.path("capabilities"),
-                of: "capabilities",
-                known: AppSchema.capabilities.names
-            )
-        else { return capabilities }
+        guard let inner = object("capabilities", in: fields, of: "capabilities", schema: AppSchema.capabilities) else {
+            return capabilities
+        }
         capabilities.add = names(inner, "add")
         capabilities.drop = names(inner, "drop")
         for name in capabilities.add where name != Capabilities.all && capabilities.drop.contains(name) {
-            reader.report(inner.path("add"), at: inner.offset("add"), "\(name) is both added and dropped; keep one")
+            report("add", of: inner, "\(name) is both added and dropped; keep one")
         }
         return capabilities
     }
@@ -111,7 +97,7 @@ extension AppDecoder {
                 let fix =
                     near.map { "; did you mean \(quoted($0))?" }
                     ?? ": use a name such as \"NET_ADMIN\", or \"ALL\""
-                reader.report(place.path, at: place.node.offset, "invalid capability \(quoted(text))\(fix)")
+                report(place, "invalid capability \(quoted(text))\(fix)")
                 continue
             }
             if !names.contains(name) { names.append(name) }

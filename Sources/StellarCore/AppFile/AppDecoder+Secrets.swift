@@ -10,8 +10,8 @@ extension AppDecoder {
         for member in members where check(secretName: member.name, fields.path("secrets"), at: member.offset) {
             let path = fields.path("secrets") + "." + member.name
             let hints = ["external": "remove the declaration, and set the value with \(Remedy("secrets", "set"))"]
-            let known = AppSchema.secretSource.names
-            guard let inner = reader.object(member.node, path, of: "a secret", known: known, hints: hints) else {
+            let place = DocumentReader.Place(node: member.node, path: path)
+            guard let inner = object(place, of: "a secret", schema: AppSchema.secretSource, hints: hints) else {
                 continue
             }
             let found = [
@@ -30,14 +30,12 @@ extension AppDecoder {
     }
 
     mutating func secretFiles(_ fields: DocumentReader.Fields, of service: Service) -> [SecretFile] {
-        let places = reader.list(fields, "secrets", of: "secrets")
-        guard withinLimit(places, fields, "secrets") else { return [] }
+        let places = limitedList(fields, "secrets", of: "secrets")
         var taken = Set((service.mounts.map(\.destination) + service.volumes.map(\.destination)).map(PathRule.normal))
         return places.compactMap { place in
             guard let file = secretFile(place) else { return nil }
             if !taken.insert(PathRule.normal(file.destination)).inserted {
-                let message = "something else is already mounted at \(quoted(file.destination)); use another path"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "something else is already mounted at \(quoted(file.destination)); use another path")
             }
             return file
         }
@@ -48,30 +46,25 @@ extension AppDecoder {
             return check(secretName: name, place.path, at: place.node.offset) ? SecretFile(name: name) : nil
         }
         let hints = ["source": "use \"name\"", "target": "use \"destination\""]
-        let known = AppSchema.secretFile.names
-        guard let fields = reader.object(place.node, place.path, of: "a secret", known: known, hints: hints) else {
-            return nil
-        }
+        guard let fields = object(place, of: "a secret", schema: AppSchema.secretFile, hints: hints) else { return nil }
         let name = reader.string(fields, "name") ?? ""
         guard check(secretName: name, fields.path("name"), at: fields.offset("name")) else { return nil }
         var file = SecretFile(name: name)
         if let path = reader.string(fields, "destination") {
             file.destination = path
             if let problem = PathRule.problem(with: path) ?? (path.pathParts.isEmpty ? "must name a file" : nil) {
-                reader.report(fields.path("destination"), at: fields.offset("destination"), problem)
+                report("destination", of: fields, problem)
             }
         }
         if let text = reader.string(fields, "mode") {
             if let mode = UInt32(text, radix: 8), mode <= 0o777 {
                 file.mode = mode
             } else {
-                let message = "invalid mode \(quoted(text)): use an octal file mode such as \"0400\""
-                reader.report(fields.path("mode"), at: fields.offset("mode"), message)
+                report("mode", of: fields, "invalid mode \(quoted(text)): use an octal file mode such as \"0400\"")
             }
         }
-        let ids = 0...UInt64(UInt32.max) - 1
-        file.uid = reader.integer(fields, "uid", "a user id", in: ids).map { UInt32($0) }
-        file.gid = UInt32(reader.integer(fields, "gid", "a group id", in: ids) ?? 0)
+        file.uid = ownerID(fields, "uid", "a user id")
+        file.gid = ownerID(fields, "gid", "a group id") ?? 0
         return file
     }
 
@@ -94,8 +87,7 @@ extension AppDecoder {
             }
             let keys = env.map { String($0.prefix { $0 != "=" }) }
             if let name = (command + keys).flatMap(Secret.references).first {
-                let message = "secret://\(name) works only in the value of an environment variable"
-                reader.report(fields.path(field), at: fields.offset(field), message)
+                report(field, of: fields, "secret://\(name) works only in the value of an environment variable")
             }
         }
     }

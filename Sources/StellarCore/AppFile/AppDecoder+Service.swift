@@ -67,24 +67,23 @@ extension AppDecoder {
     private mutating func checkTogether(_ service: Service, _ fields: DocumentReader.Fields, app: String?) {
         if service.networkMode == .disabled, !service.endpoints.isEmpty {
             let message = "a service with \"network\": false cannot have endpoints; remove one of the two"
-            reader.report(fields.path("endpoints"), at: fields.offset("endpoints"), message)
+            report("endpoints", of: fields, message)
         }
         if service.networkMode == .disabled, !service.ports.isEmpty {
-            let message = "a service with \"network\": false cannot publish ports; remove one of the two"
-            reader.report(fields.path("ports"), at: fields.offset("ports"), message)
+            report("ports", of: fields, "a service with \"network\": false cannot publish ports; remove one of the two")
         }
         if service.networkMode == .disabled, service.healthCheck?.probe.needsNetwork == true {
             let message =
                 "a service with \"network\": false has no IP address to check; use a \"command\" check instead"
-            reader.report(fields.path("health_check"), at: fields.offset("health_check"), message)
+            report("health_check", of: fields, message)
         }
         if service.runsOnce, service.isGlobal {
             let message = "a global service has a replica on each node; remove \"availability\" or \"mode\""
-            reader.report(fields.path("availability"), at: fields.offset("availability"), message)
+            report("availability", of: fields, message)
         }
         if service.runsOnce, service.update.order == .startFirst {
             let message = "\"start_first\" does not work with \"availability\": \"once\"; remove \"order\""
-            reader.report(fields.path("update"), at: fields.offset("update"), message)
+            report("update", of: fields, message)
         }
         checkVolumes(of: service, fields)
         checkJob(service, fields)
@@ -93,19 +92,18 @@ extension AppDecoder {
         checkNamespaces(service, fields)
         if service.privileged, !service.capabilities.isEmpty {
             let message = "a privileged service has every capability; remove \"privileged\" or \"capabilities\""
-            reader.report(fields.path("capabilities"), at: fields.offset("capabilities"), message)
+            report("capabilities", of: fields, message)
         }
         if service.userNamespace == .auto, service.privileged || !service.devices.isEmpty {
             let message =
                 "\"privileged\" and \"devices\" do not work with \"userns\": \"auto\"; remove them or \"userns\""
-            reader.report(fields.path("userns"), at: fields.offset("userns"), message)
+            report("userns", of: fields, message)
         }
         guard let app, !service.name.isEmpty else { return }
         // The name is part of the path of the app's socket, which has at most 107 bytes (unix(7)).
         let longestWithAPI = 28
         if service.api != nil, app.utf8.count > longestWithAPI {
-            let message = "\"api\" needs an app name of at most \(longestWithAPI) characters; shorten it"
-            reader.report(fields.path("name"), at: fields.offset("name"), message)
+            report("name", of: fields, "\"api\" needs an app name of at most \(longestWithAPI) characters; shorten it")
         }
         let last = ContainerID(app: app, service: service.name, replica: max(0, service.replicas - 1))
         let longest = (service.job == nil && service.preStart.isEmpty ? last : last.run(1)).description
@@ -114,7 +112,7 @@ extension AppDecoder {
                 "the container id \(quoted(longest)) has \(longest.utf8.count) characters; the limit is "
                 + "\(ContainerID.maximumLength), because it is also the host name; shorten the name of the app or of "
                 + "the service"
-            reader.report(fields.path("name"), at: fields.offset("name"), message)
+            report("name", of: fields, message)
         }
     }
 
@@ -122,15 +120,14 @@ extension AppDecoder {
         guard fields.node("image") != nil else {
             // The service's name alone could hide an image of Docker Hub, such as nginx.
             if fields.node("build") != nil { return "\(ImageReference.pushedDomain(of: nil))/build/\(service):latest" }
-            let message = "is missing; set an image such as \"docker.io/library/redis:alpine\""
-            reader.report(fields.path("image"), at: fields.offset("image"), message)
+            report("image", of: fields, "is missing; set an image such as \"docker.io/library/redis:alpine\"")
             return ""
         }
         guard let text = reader.string(fields, "image") else { return "" }
         do {
             return try ImageReference.parse(text).description
         } catch {
-            reader.report(fields.path("image"), at: fields.offset("image"), error.description)
+            report("image", of: fields, error.description)
             return ""
         }
     }
@@ -140,7 +137,7 @@ extension AppDecoder {
         let what = "a runtime such as \"\(Service.defaultRuntime)\""
         if let text = reader.string(fields, "runtime"), text.isAbsolutePath {
             if let problem = PathRule.problem(with: text) {
-                reader.report(fields.path("runtime"), at: fields.offset("runtime"), problem)
+                report("runtime", of: fields, problem)
                 return nil
             }
             return text
@@ -152,19 +149,8 @@ extension AppDecoder {
     /// Decodes a containerd identifier: up to 76 letters, digits, `.`, `_` and `-`. An empty string counts as missing.
     mutating func identifier(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> String? {
         guard let text = reader.string(fields, field), !text.isEmpty else { return nil }
-        let fits =
-            text.utf8.count <= 76
-            && text.utf8.allSatisfy { byte in
-                (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
-                    || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 0x20)
-                    || [UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "-")].contains(byte)
-            }
-        guard fits else {
-            reader.report(
-                fields.path(field),
-                at: fields.offset(field),
-                "invalid value \(quoted(text)): expected \(what)"
-            )
+        guard text.utf8.count <= 76, Name.isWord(text, marks: "._-") else {
+            report(field, of: fields, "invalid value \(quoted(text)): expected \(what)")
             return nil
         }
         return text
@@ -194,7 +180,7 @@ extension AppDecoder {
     mutating func replicas(ofService service: Service, _ fields: DocumentReader.Fields) -> Int? {
         if service.isGlobal, fields.node("replicas") != nil {
             let message = "a global service has one replica on each node; remove \"replicas\" or \"mode\""
-            reader.report(fields.path("replicas"), at: fields.offset("replicas"), message)
+            report("replicas", of: fields, message)
         }
         if let count = replicas(fields) { return count }
         // A separate decoder, because the row of placement_preference reports the errors in that object.
@@ -216,21 +202,21 @@ extension AppDecoder {
 
     mutating func placementPreference(_ fields: DocumentReader.Fields) -> PlacementPreference? {
         let field = "placement_preference"
-        guard let node = fields.node(field) else { return nil }
-        let known = AppSchema.placementPreference.names
-        guard let inner = reader.object(node, fields.path(field), of: field, known: known) else { return nil }
+        guard let inner = object(field, in: fields, of: field, schema: AppSchema.placementPreference) else {
+            return nil
+        }
         var preference = PlacementPreference()
         for (text, place) in limitedStrings(inner, "node_ids") {
             guard check(nodeID: text, place.path, place.node.offset) else { continue }
             if preference.nodeIDs.contains(text) {
-                reader.report(place.path, at: place.node.offset, "\(quoted(text)) is given twice; keep one")
+                report(place, "\(quoted(text)) is given twice; keep one")
             } else {
                 preference.nodeIDs.append(text)
             }
         }
         for (key, value, place) in reader.stringMap(inner, "labels") {
             if key.isEmpty {
-                reader.report(place.path, at: place.node.offset, "the label key is empty")
+                report(place, "the label key is empty")
             } else if check(labelKey: key, value: value, place, reserved: false) {
                 preference.labels[key] = value
             }

@@ -5,8 +5,7 @@ extension AppDecoder {
     ///
     /// - Parameter mounts: The service's mounts, which must not have the same destination as a volume.
     mutating func volumes(_ fields: DocumentReader.Fields, beside mounts: [Mount]) -> [Volume] {
-        let places = reader.list(fields, "volumes", of: "volumes")
-        guard withinLimit(places, fields, "volumes") else { return [] }
+        let places = limitedList(fields, "volumes", of: "volumes")
         var taken = Set(mounts.map { PathRule.normal($0.destination) })
         var volumes: [Volume] = []
         for place in places {
@@ -14,10 +13,9 @@ extension AppDecoder {
             if !taken.insert(PathRule.normal(volume.destination)).inserted {
                 let message =
                     "\(quoted(volume.destination)) is already used by a mount or volume; give each its own destination"
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, message)
             } else if volumes.contains(where: { $0.name == volume.name && $0.contains(volume) }) {
-                let message = "two mounts of volume \(volume.name) overlap; give each a separate \"subpath\""
-                reader.report(place.path, at: place.node.offset, message)
+                report(place, "two mounts of volume \(volume.name) overlap; give each a separate \"subpath\"")
             } else {
                 volumes.append(volume)
             }
@@ -28,15 +26,7 @@ extension AppDecoder {
     private mutating func volume(_ place: DocumentReader.Place) -> Volume? {
         if case .string(let text) = place.node.value { return volume(text, place) }
         let hints = ["target": "use \"destination\""]
-        guard
-            let fields = reader.object(
-                place.node,
-                place.path,
-                of: "a volume",
-                known: AppSchema.volume.names,
-                hints: hints
-            )
-        else { return nil }
+        guard let fields = object(place, of: "a volume", schema: AppSchema.volume, hints: hints) else { return nil }
         let scope: Volume.Scope? = choice(fields, "scope", "a scope")
         var name: String?
         // A deployed app also lists the volumes of its images, and can be deployed again as it is.
@@ -57,7 +47,7 @@ extension AppDecoder {
         if subpath.isAbsolutePath || PathRule.problem(with: "/" + subpath) != nil {
             let message =
                 "invalid subpath \(quoted(subpath)): use a relative path inside the volume, such as \"mysql/data\""
-            reader.report(fields.path("subpath"), at: fields.offset("subpath"), message)
+            report("subpath", of: fields, message)
         }
         return volume
     }
@@ -66,11 +56,7 @@ extension AppDecoder {
         volume.source = reader.string(fields, "source") ?? ""
         volume.seed = reader.string(fields, "seed") ?? ""
         if !volume.seed.isEmpty, volume.source.isEmpty || !volume.seed.isSHA256Digest {
-            reader.report(
-                fields.path("seed"),
-                at: fields.offset("seed"),
-                "is invalid; remove it, and \(Remedy("deploy")) sets it"
-            )
+            report("seed", of: fields, "is invalid; remove it, and \(Remedy("deploy")) sets it")
         }
         guard !volume.source.isEmpty else { return }
         let problem: String
@@ -81,7 +67,7 @@ extension AppDecoder {
         } else {
             return
         }
-        reader.report(fields.path("source"), at: fields.offset("source"), problem)
+        report("source", of: fields, problem)
     }
 
     /// The short form of compose files: `NAME:DESTINATION`, or with `:ro` at the end.
@@ -102,19 +88,14 @@ extension AppDecoder {
         guard let problem else {
             return Volume(name: parts[0], destination: parts[1], readOnly: parts.last == "ro")
         }
-        reader.report(place.path, at: place.node.offset, problem)
+        report(place, problem)
         return nil
     }
 
     mutating func standby(_ fields: DocumentReader.Fields) -> StandbyPolicy? {
-        guard let node = fields.node("standby"),
-            let inner = reader.object(
-                node,
-                fields.path("standby"),
-                of: "a standby policy",
-                known: AppSchema.standby.names
-            )
-        else { return nil }
+        guard let inner = object("standby", in: fields, of: "a standby policy", schema: AppSchema.standby) else {
+            return nil
+        }
         var policy = StandbyPolicy()
         let copies = reader.integer(inner, "copies", "a number of copies", in: 1...UInt64(StandbyPolicy.maximumCopies))
         policy.copies = copies.map { Int($0) } ?? policy.copies
@@ -138,7 +119,7 @@ extension AppDecoder {
             } else {
                 continue
             }
-            return reader.report(fields.path("volumes"), at: fields.offset("volumes"), message)
+            return report("volumes", of: fields, message)
         }
     }
 

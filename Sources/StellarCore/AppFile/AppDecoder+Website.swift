@@ -29,7 +29,7 @@ extension AppDecoder {
         } else {
             return origin
         }
-        reader.report(fields.path("redirect"), at: fields.offset("redirect"), message)
+        report("redirect", of: fields, message)
         return nil
     }
 
@@ -39,15 +39,14 @@ extension AppDecoder {
         if page.utf8.count <= Self.maximumPageBytes, page.utf8.contains(UInt8(ascii: "<")) { return page }
         let message =
             "must be up to \(Self.maximumPageBytes) bytes of HTML, such as \"<h1>Back soon</h1>\", not a file name"
-        reader.report(fields.path(field), at: fields.offset(field), message)
+        report(field, of: fields, message)
         return nil
     }
 
     mutating func forwardAuth(_ fields: DocumentReader.Fields) -> Endpoint.HTTP.ForwardAuth? {
-        let known = AppSchema.forwardAuth.names
-        guard let node = fields.node("forward_auth"),
-            let gate = reader.object(node, fields.path("forward_auth"), of: "a login gate", known: known)
-        else { return nil }
+        guard let gate = object("forward_auth", in: fields, of: "a login gate", schema: AppSchema.forwardAuth) else {
+            return nil
+        }
         let service = requiredName(gate, "service", of: "the login service")
         let port = endpointPort(gate)
         // There is no default, because most services answer `/` with 200, which would admit everyone.
@@ -56,7 +55,7 @@ extension AppDecoder {
             || !Name.isWord(path, marks: "/-._~?&=%:,@+")
         {
             let message = "must be the URL-encoded path at which the service checks a login, such as \"/verify\""
-            reader.report(gate.path("path"), at: gate.offset("path"), message)
+            report("path", of: gate, message)
         }
         let headers = copiedHeaders(gate)
         guard let service, let port else { return nil }
@@ -71,11 +70,9 @@ extension AppDecoder {
                 || Self.transportHeaders.contains($0.lowercased())
         }
         if let invalid {
-            let message = "cannot copy the header \(quoted(invalid)): use a name such as \"Remote-User\""
-            reader.report(fields.path(field), at: fields.offset(field), message)
+            report(field, of: fields, "cannot copy the header \(quoted(invalid)): use a name such as \"Remote-User\"")
         } else if names.count > Self.maximumCopiedHeaders {
-            let message = "must list at most \(Self.maximumCopiedHeaders) headers"
-            reader.report(fields.path(field), at: fields.offset(field), message)
+            report(field, of: fields, "must list at most \(Self.maximumCopiedHeaders) headers")
         }
         return names
     }

@@ -14,11 +14,7 @@ struct AppDecoder {
         let labels = labels(fields, "labels", reserved: false)
         let places = reader.list(fields, "services", of: "services")
         if places.isEmpty, fields.node("services").map({ $0.value == .array([]) }) ?? true {
-            reader.report(
-                fields.path("services"),
-                at: fields.offset("services"),
-                "is empty; an app needs at least one service"
-            )
+            report("services", of: fields, "is empty; an app needs at least one service")
         }
         if reader.appliesLimits, places.count > AppFile.maximumServices {
             tooMany(places.count, "services", AppFile.maximumServices, fields.path("services"), places[0].node.offset)
@@ -56,18 +52,71 @@ struct AppDecoder {
         return placed.map(\.service)
     }
 
+    // MARK: Errors
+
+    /// Reports an error in a member of an object, which may be missing.
+    mutating func report(_ field: String, of fields: DocumentReader.Fields, _ message: String) {
+        reader.report(fields.path(field), at: fields.offset(field), message)
+    }
+
+    mutating func report(_ place: DocumentReader.Place, _ message: String) {
+        reader.report(place.path, at: place.node.offset, message)
+    }
+
     // MARK: Shared field types
+
+    /// Decodes an object that may have the members of `schema`. `hints` are the advice for some unknown names.
+    mutating func object(
+        _ place: DocumentReader.Place,
+        of what: String,
+        schema: JSONSchema,
+        hints: [String: String] = [:]
+    ) -> DocumentReader.Fields? {
+        reader.object(place.node, place.path, of: what, known: schema.names, hints: hints)
+    }
+
+    /// Decodes a member that is an object. Returns nil if it is missing or invalid.
+    mutating func object(
+        _ field: String,
+        in fields: DocumentReader.Fields,
+        of what: String,
+        schema: JSONSchema,
+        hints: [String: String] = [:]
+    ) -> DocumentReader.Fields? {
+        fields.node(field).flatMap {
+            reader.object($0, fields.path(field), of: what, known: schema.names, hints: hints)
+        }
+    }
+
+    /// Returns the elements of a list of at most ``AppFile/maximumListLength`` entries.
+    mutating func limitedList(
+        _ fields: DocumentReader.Fields,
+        _ field: String,
+        of what: String
+    ) -> [DocumentReader.Place] {
+        let places = reader.list(fields, field, of: what)
+        return withinLimit(places, fields, field) ? places : []
+    }
+
+    /// Decodes a user or group ID. The largest number is not one, because it means "no change" in setresuid(2).
+    mutating func ownerID(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> UInt32? {
+        reader.integer(fields, field, what, in: 0...UInt64(UInt32.max) - 1).map { UInt32($0) }
+    }
+
+    /// Decodes a string. A missing one is empty, and only an invalid one is nil.
+    mutating func stringOrEmpty(_ fields: DocumentReader.Fields, _ field: String) -> String? {
+        fields.node(field) == nil ? "" : reader.string(fields, field)
+    }
 
     /// Decodes a required name, which must be a DNS label.
     mutating func requiredName(_ fields: DocumentReader.Fields, _ field: String, of what: String) -> String? {
         guard fields.node(field) != nil else {
-            let message = "is missing; give \(what) a name such as \"redis\""
-            reader.report(fields.path(field), at: fields.offset(field), message)
+            report(field, of: fields, "is missing; give \(what) a name such as \"redis\"")
             return nil
         }
         guard let name = reader.string(fields, field) else { return nil }
         if let problem = Name.problem(with: name) {
-            reader.report(fields.path(field), at: fields.offset(field), problem)
+            report(field, of: fields, problem)
             return nil
         }
         return name
@@ -86,11 +135,7 @@ struct AppDecoder {
         let word = text.lowercased().replacing("-", with: "_")
         if words.contains(word) { return word }
         let list = words.map { quoted($0) }.joined(separator: ", ")
-        reader.report(
-            fields.path(field),
-            at: fields.offset(field),
-            "invalid value \(quoted(text)): expected \(what) (\(list))"
-        )
+        report(field, of: fields, "invalid value \(quoted(text)): expected \(what) (\(list))")
         return nil
     }
 
@@ -108,16 +153,12 @@ struct AppDecoder {
         var labels = Labels()
         for (text, place) in limitedStrings(fields, field, of: "strings such as \"env=prod\"") {
             guard let (key, value) = Labels.split(text) else {
-                reader.report(
-                    place.path,
-                    at: place.node.offset,
-                    "invalid label \(quoted(text)): use KEY=value, such as \"env=prod\""
-                )
+                report(place, "invalid label \(quoted(text)): use KEY=value, such as \"env=prod\"")
                 continue
             }
             guard check(labelKey: key, value: value, place, reserved: reserved) else { continue }
             if labels[key] != nil {
-                reader.report(place.path, at: place.node.offset, "the label \(quoted(key)) is given twice; keep one")
+                report(place, "the label \(quoted(key)) is given twice; keep one")
             }
             labels[key] = value
         }
@@ -140,7 +181,7 @@ struct AppDecoder {
             problem =
                 "the label \(quoted(key)) is reserved for the daemon; use a key that does not begin with \(prefix)"
         }
-        if let problem { reader.report(place.path, at: place.node.offset, problem) }
+        if let problem { report(place, problem) }
         return problem == nil
     }
 

@@ -23,23 +23,19 @@ extension AppSchema {
     static let serviceNetwork = JSONSchema.object(
         required: ["name"],
         [
-            ("name", .string.described("The network's name: letters, digits, `_`, `-` and `.`.")),
+            ("name", .string, "The network's name: letters, digits, `_`, `-` and `.`."),
             (
-                "external",
-                .boolean.described(
-                    "If true, the name is cluster-wide. Use `APP_NAME` for the network `NAME` of another app."
-                )
+                "external", .boolean,
+                "If true, the name is cluster-wide. Use `APP_NAME` for the network `NAME` of another app."
             ),
             (
-                "internal",
-                .boolean.described(
-                    """
-                    If true, the network has no route to the outside. A service with only internal \
-                    networks can reach nothing but their members.
-                    """
-                )
+                "internal", .boolean,
+                """
+                If true, the network has no route to the outside. A service with only internal \
+                networks can reach nothing but their members.
+                """
             ),
-            ("aliases", .strings.described("Additional DNS names of the service on this network.")),
+            ("aliases", .strings, "Additional DNS names of the service on this network."),
         ]
     )
     .described("The short form is the name of one of the app's own networks. Networks do not need to be created.")
@@ -56,31 +52,25 @@ extension AppSchema {
         required: ["service", "port"],
         [
             (
-                "service",
-                name.described(
-                    "The first label of the SRV name: a DNS label of up to \(Name.maximumLength - 1) characters."
-                )
+                "service", name,
+                "The first label of the SRV name: a DNS label of up to \(Name.maximumLength - 1) characters."
             ),
             (
-                "protocol",
-                .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)).described(
-                    """
-                    The protocol. The numbers are those of the API: 1 is `tcp`, 2 is `udp` and 3 is `http`. Files of \
-                    the original Stellar numbered them from 0. Default: `http` if `host` is set, otherwise `tcp`.
-                    """
-                )
+                "protocol", .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)),
+                """
+                The protocol. The numbers are those of the API: 1 is `tcp`, 2 is `udp` and 3 is `http`. Files of \
+                the original Stellar numbered them from 0. Default: `http` if `host` is set, otherwise `tcp`.
+                """
             ),
             (
-                "host",
-                .string.described(
-                    """
-                    The host name that the proxy serves. Required for `http`. It can start with `*.` and contain \
-                    non-ASCII letters. A host name belongs to one app.
-                    """
-                )
+                "host", .string,
+                """
+                The host name that the proxy serves. Required for `http`. It can start with `*.` and contain \
+                non-ASCII letters. A host name belongs to one app.
+                """
             ),
-            ("port", portNumber.described("The port in the container.")),
-            ("config", http.described("The proxy's settings, for `http` endpoints.")),
+            ("port", portNumber, "The port in the container."),
+            ("config", http, "The proxy's settings, for `http` endpoints."),
         ]
     )
     .described(
@@ -92,114 +82,85 @@ extension AppSchema {
 
     static let http = JSONSchema.object([
         (
-            "path",
-            .string.described(
-                """
-                The path prefix to serve, such as `/api`. Other endpoints can serve the rest of the host. Default: all \
-                paths.
-                """
-            )
+            "path", .string,
+            """
+            The path prefix to serve, such as `/api`. Other endpoints can serve the rest of the host. Default: all \
+            paths.
+            """
         ),
-        ("strip_path", .boolean.described("If true, `path` is removed from requests before they reach a replica.")),
+        ("strip_path", .boolean, "If true, `path` is removed from requests before they reach a replica."),
         (
-            "tls",
-            .anyOf(.boolean, .words(["internal"]), certificate).described(
-                """
-                If true, the proxy obtains a certificate, serves HTTPS and redirects HTTP. `internal` uses the \
-                cluster's own CA, and an object names your own certificate files. Default: `false`.
-                """
-            )
+            "tls", .anyOf(.boolean, .words(["internal"]), certificate),
+            """
+            If true, the proxy obtains a certificate, serves HTTPS and redirects HTTP. `internal` uses the \
+            cluster's own CA, and an object names your own certificate files. Default: `false`.
+            """
         ),
         (
-            "policy",
-            .words(of: Endpoint.HTTP.Policy.self).described(
-                """
-                The load balancing policy. `least_conn` picks the replica with the fewest requests. `ip_hash` and \
-                `uri_hash` pick the same replica for each client or path. `cookie` keeps each browser on one \
-                replica (sticky sessions). Those three and `round_robin` work only with up to 24 replicas. \
-                Default: `random`.
-                """
-            )
+            "policy", .words(of: Endpoint.HTTP.Policy.self),
+            """
+            The load balancing policy. `least_conn` picks the replica with the fewest requests. `ip_hash` and \
+            `uri_hash` pick the same replica for each client or path. `cookie` keeps each browser on one \
+            replica (sticky sessions). Those three and `round_robin` work only with up to 24 replicas. \
+            Default: `random`.
+            """
         ),
         (
-            "upstream",
-            .words(of: Endpoint.HTTP.Upstream.self).described(
-                "The protocol that the replicas speak. `h2c` is HTTP/2 without TLS, as used by gRPC. Default: `http`."
-            )
+            "upstream", .words(of: Endpoint.HTTP.Upstream.self),
+            "The protocol that the replicas speak. `h2c` is HTTP/2 without TLS, as used by gRPC. Default: `http`."
         ),
-        ("insecure_skip_verify", .boolean.described("If true, the certificates of `https` replicas are not verified.")),
+        ("insecure_skip_verify", .boolean, "If true, the certificates of `https` replicas are not verified."),
         (
-            "timeouts",
-            .duration.described(
-                """
-                How long to wait for a replica's response headers before responding with 504, \
-                \(text(AppDecoder.proxyTimeouts)). Default: no timeout.
-                """
-            )
+            "timeouts", .duration,
+            """
+            How long to wait for a replica's response headers before responding with 504, \
+            \(text(AppDecoder.proxyTimeouts)). Default: no timeout.
+            """
         ),
         (
-            "proxy_try_duration",
-            .duration.described(
-                """
-                How long to keep trying to connect to a replica for one request, up to \
-                \(text(AppDecoder.proxyTimeouts.upperBound)). Default: `5s`.
-                """
-            )
+            "proxy_try_duration", .duration,
+            """
+            How long to keep trying to connect to a replica for one request, up to \
+            \(text(AppDecoder.proxyTimeouts.upperBound)). Default: `5s`.
+            """
         ),
         (
-            "proxy_fail_timeout",
-            .duration.described(
-                """
-                How long to avoid a replica after it fails, up to \(text(AppDecoder.proxyTimeouts.upperBound)). Caddy \
-                2.6 remembers failures only while requests to the host overlap, so prefer a `health_check`.
-                """
-            )
+            "proxy_fail_timeout", .duration,
+            """
+            How long to avoid a replica after it fails, up to \(text(AppDecoder.proxyTimeouts.upperBound)). Caddy \
+            2.6 remembers failures only while requests to the host overlap, so prefer a `health_check`.
+            """
         ),
         (
-            "limits",
-            .string.described(
-                "The maximum size of a request body, such as `10MB`. Larger requests get 413. Default: no limit."
-            )
+            "limits", .string,
+            "The maximum size of a request body, such as `10MB`. Larger requests get 413. Default: no limit."
         ),
-        ("proxy_upstream_headers", .stringMap.described("Headers to set in requests to replicas.")),
-        ("headers", .stringMap.described("Headers to set in responses.")),
+        ("proxy_upstream_headers", .stringMap, "Headers to set in requests to replicas."),
+        ("headers", .stringMap, "Headers to set in responses."),
         (
-            "allow",
-            .list(of: .string).described(
-                "The client addresses and networks to serve, such as `203.0.113.0/24`. Others get status 403. "
-                    + "Default: private networks for a private name such as `admin.internal`, and otherwise everyone."
-            )
+            "allow", .list(of: .string),
+            "The client addresses and networks to serve, such as `203.0.113.0/24`. Others get status 403. "
+                + "Default: private networks for a private name such as `admin.internal`, and otherwise everyone."
         ),
         (
-            "basic_auth",
-            .stringMap.described(
-                "Requires HTTP basic authentication. Maps each user name to a bcrypt hash from `caddy hash-password`."
-            )
+            "basic_auth", .stringMap,
+            "Requires HTTP basic authentication. Maps each user name to a bcrypt hash from `caddy hash-password`."
         ),
-        ("forward_auth", forwardAuth.described("A login gate: a service that must approve each request.")),
+        ("forward_auth", forwardAuth, "A login gate: a service that must approve each request."),
         (
-            "redirect",
-            .string.described(
-                "Redirects all requests to another site, such as `https://example.com`, with status 308. "
-                    + "The path and query are kept."
-            )
+            "redirect", .string,
+            "Redirects all requests to another site, such as `https://example.com`, with status 308. "
+                + "The path and query are kept."
         ),
         (
-            "maintenance_page",
-            .string.described(
-                "The HTML to send with status 503 while the service is stopped or has no ready replica, "
-                    + "up to \(AppDecoder.maximumPageBytes >> 10) KiB. Default: a built-in page."
-            )
+            "maintenance_page", .string,
+            "The HTML to send with status 503 while the service is stopped or has no ready replica, "
+                + "up to \(AppDecoder.maximumPageBytes >> 10) KiB. Default: a built-in page."
         ),
+        ("compress", .boolean, "If true, responses other than event streams are compressed with zstd or gzip."),
         (
-            "compress",
-            .boolean.described("If true, responses other than event streams are compressed with zstd or gzip.")
-        ),
-        (
-            "caddy",
-            .strings.described(
-                "Caddyfile directives that run before a request reaches a replica, such as `redir /old /new`."
-            )
+            "caddy", .strings,
+            "Caddyfile directives that run before a request reaches a replica, such as `redir /old /new`."
         ),
     ])
     .described(
@@ -212,15 +173,13 @@ extension AppSchema {
     static let forwardAuth = JSONSchema.object(
         required: ["service", "port", "path"],
         [
-            ("service", name.described("The service that checks logins. It must be in the same app.")),
-            ("port", portNumber.described("The port on which that service accepts plain HTTP.")),
-            ("path", .string.described("The path to request, such as `/verify`. It can have a query.")),
+            ("service", name, "The service that checks logins. It must be in the same app."),
+            ("port", portNumber, "The port on which that service accepts plain HTTP."),
+            ("path", .string, "The path to request, such as `/verify`. It can have a query."),
             (
-                "copy_headers",
-                .strings.described(
-                    "Up to \(AppDecoder.maximumCopiedHeaders) headers, such as `Remote-User`, to copy from the "
-                        + "service's response to the approved request. The visitor's own values are removed."
-                )
+                "copy_headers", .strings,
+                "Up to \(AppDecoder.maximumCopiedHeaders) headers, such as `Remote-User`, to copy from the "
+                    + "service's response to the approved request. The visitor's own values are removed."
             ),
         ]
     )
@@ -228,25 +187,23 @@ extension AppSchema {
     static let certificate = JSONSchema.object(
         required: ["certificate", "key"],
         [
-            ("certificate", absolutePath.described("The path of the PEM certificate chain, on every node.")),
-            ("key", absolutePath.described("The path of its private key, on every node.")),
+            ("certificate", absolutePath, "The path of the PEM certificate chain, on every node."),
+            ("key", absolutePath, "The path of its private key, on every node."),
         ]
     )
 
     static let port = JSONSchema.object(
         required: ["port"],
         [
-            ("port", .string.described("The port mapping, in the short form.")),
+            ("port", .string, "The port mapping, in the short form."),
             (
-                "mode",
-                .words(of: PublishedPort.Mode.self).described(
-                    """
-                    With `mesh`, every node opens the port and forwards to all replicas. With `host`, each node that \
-                    runs a replica forwards to its own replicas. Default: `host` if \
-                    the service is global or sets `node`. Otherwise the port works as with `mesh`, but only on the \
-                    nodes where the service may run.
-                    """
-                )
+                "mode", .words(of: PublishedPort.Mode.self),
+                """
+                With `mesh`, every node opens the port and forwards to all replicas. With `host`, each node that \
+                runs a replica forwards to its own replicas. Default: `host` if \
+                the service is global or sets `node`. Otherwise the port works as with `mesh`, but only on the \
+                nodes where the service may run.
+                """
             ),
         ]
     )

@@ -4,37 +4,29 @@ extension AppSchema {
         required: ["destination"],
         [
             (
-                "type",
-                .words(Mount.knownTypes).described(
-                    "A file system type, or `content` for files of the project. Default: `bind`."
-                )
+                "type", .words(Mount.knownTypes),
+                "A file system type, or `content` for files of the project. Default: `bind`."
             ),
             (
-                "source",
-                .string.described(
-                    """
-                    The absolute path on the node. Required for a bind mount. If it does not exist, the replica does \
-                    not start, unless `create` is true. With the type `content`, a path in the project such as `./site` \
-                    is pushed as an image and mounted read-only.
-                    """
-                )
+                "source", .string,
+                """
+                The absolute path on the node. Required for a bind mount. If it does not exist, the replica does \
+                not start, unless `create` is true. With the type `content`, a path in the project such as `./site` \
+                is pushed as an image and mounted read-only.
+                """
             ),
             (
-                "destination",
-                absolutePath.described(
-                    "The absolute path in the container. It cannot be `/`, or the destination of another mount."
-                )
+                "destination", absolutePath,
+                "The absolute path in the container. It cannot be `/`, or the destination of another mount."
             ),
             (
-                "options",
-                .strings.described(
-                    """
-                    Options of mount(8), one per entry, such as `ro`, `rbind` or `size=64m`. `ro` also applies to \
-                    mounts below the source. For a bind mount, an unknown option is an error.
-                    """
-                )
+                "options", .strings,
+                """
+                Options of mount(8), one per entry, such as `ro`, `rbind` or `size=64m`. `ro` also applies to \
+                mounts below the source. For a bind mount, an unknown option is an error.
+                """
             ),
-            ("create", .boolean.described("If true, a bind mount's source directory is created at its first use.")),
+            ("create", .boolean, "If true, a bind mount's source directory is created at its first use."),
         ]
     )
     .described(
@@ -59,75 +51,59 @@ extension AppSchema {
     static let volume = JSONSchema.object(
         required: ["name", "destination"],
         [
-            ("name", name.described("The volume's name: a DNS label.")),
+            ("name", name, "The volume's name: a DNS label."),
             (
-                "destination",
-                absolutePath.described(
-                    "The absolute path in the container. It cannot be `/`, or the destination of a mount."
-                )
+                "destination", absolutePath,
+                "The absolute path in the container. It cannot be `/`, or the destination of a mount."
             ),
-            ("read_only", .boolean.described("If true, the container cannot write to the volume.")),
+            ("read_only", .boolean, "If true, the container cannot write to the volume."),
             (
-                "subpath",
-                .string.described(
-                    """
-                    A directory in the volume to mount, which is created if it is missing. One subpath of a volume \
-                    cannot be inside another. Default: the whole volume.
-                    """
-                )
+                "subpath", .string,
+                """
+                A directory in the volume to mount, which is created if it is missing. One subpath of a volume \
+                cannot be inside another. Default: the whole volume.
+                """
             ),
             (
-                "source",
-                .string.described(
-                    """
-                    A directory in the project, such as `./config`, whose files each deploy merges into the volume. For \
-                    a single file, also set `subpath` to its name.
-                    """
-                )
+                "source", .string,
+                """
+                A directory in the project, such as `./config`, whose files each deploy merges into the volume. For \
+                a single file, also set `subpath` to its name.
+                """
             ),
-            ("seed", .string.described("The version of `source` that was uploaded. `sctl deploy` sets it.")),
-            ("external", .boolean.described("If true, the volume must exist before the deploy.")),
-            ("nocopy", .boolean.described("If true, a new volume does not start with the image's files.")),
+            ("seed", .string, "The version of `source` that was uploaded. `sctl deploy` sets it."),
+            ("external", .boolean, "If true, the volume must exist before the deploy."),
+            ("nocopy", .boolean, "If true, a new volume does not start with the image's files."),
             (
-                "scope",
-                .words(of: Volume.Scope.self).described(
-                    """
-                    With `app`, all services that use this name share one volume and run on its node. With `replica`, \
-                    each replica has its own volume. Required if several replicas of a service write to the volume; a \
-                    global service needs `replica`. Default: `app`.
-                    """
-                )
+                "scope", .words(of: Volume.Scope.self),
+                """
+                With `app`, all services that use this name share one volume and run on its node. With `replica`, \
+                each replica has its own volume. Required if several replicas of a service write to the volume; a \
+                global service needs `replica`. Default: `app`.
+                """
             ),
         ]
     )
-    .described(
-        "The short form is `NAME:DESTINATION`, such as `data:/data`. Append `:ro` for a read-only mount."
-    )
+    .described("The short form is `NAME:DESTINATION`, such as `data:/data`. Append `:ro` for a read-only mount.")
 
     static let standby = JSONSchema.object([
         (
-            "copies",
-            .integer(1...StandbyPolicy.maximumCopies).described(
-                "The number of other nodes that keep a copy. Default: \(StandbyPolicy().copies)."
-            )
+            "copies", .integer(1...StandbyPolicy.maximumCopies),
+            "The number of other nodes that keep a copy. Default: \(StandbyPolicy().copies)."
         ),
         (
-            "every",
-            .duration.described(
-                """
-                The time between updates of a copy, \(text(AppDecoder.standbyIntervals)). Default: \
-                \(text(StandbyPolicy().every)).
-                """
-            )
+            "every", .duration,
+            """
+            The time between updates of a copy, \(text(AppDecoder.standbyIntervals)). Default: \
+            \(text(StandbyPolicy().every)).
+            """
         ),
         (
-            "start_alone_after",
-            .duration.described(
-                """
-                How long the volume's node waits for another node after a reboot, \(text(AppDecoder.standbyIntervals)). \
-                The service then starts, even though a copy may have been promoted. By default, it keeps waiting.
-                """
-            )
+            "start_alone_after", .duration,
+            """
+            How long the volume's node waits for another node after a reboot, \(text(AppDecoder.standbyIntervals)). \
+            The service then starts, even though a copy may have been promoted. By default, it keeps waiting.
+            """
         ),
     ])
 
@@ -135,34 +111,28 @@ extension AppSchema {
         required: ["destination"],
         [
             (
-                "source",
-                .string.described(
-                    "A file or directory on the machine that runs `sctl`, relative to the project directory."
-                )
+                "source", .string,
+                "A file or directory on the machine that runs `sctl`, relative to the project directory."
             ),
-            ("content", .string.described("The text of the file. It counts toward the app file's size limit.")),
-            ("digest", .string.described("The hash of content that was uploaded for this app earlier.")),
+            ("content", .string, "The text of the file. It counts toward the app file's size limit."),
+            ("digest", .string, "The hash of content that was uploaded for this app earlier."),
             (
-                "destination",
-                absolutePath.described(
-                    """
-                    The absolute path in the container, other than `/`. It can be inside a volume or another entry, or \
-                    contain them.
-                    """
-                )
+                "destination", absolutePath,
+                """
+                The absolute path in the container, other than `/`. It can be inside a volume or another entry, or \
+                contain them.
+                """
             ),
-            ("read_only", .boolean.described("If true, the container cannot change its copy.")),
+            ("read_only", .boolean, "If true, the container cannot change its copy."),
             (
-                "mode",
-                .string(matching: "^0*[0-7]{1,3}$").described(
-                    """
-                    The permissions in octal, up to `0777`. For a directory, they apply to every file in it. Default: \
-                    those of the source, or `0644` for `content`.
-                    """
-                )
+                "mode", .string(matching: "^0*[0-7]{1,3}$"),
+                """
+                The permissions in octal, up to `0777`. For a directory, they apply to every file in it. Default: \
+                those of the source, or `0644` for `content`.
+                """
             ),
-            ("uid", userID.described("The owner. Default: the user of the container's process.")),
-            ("gid", userID.described("The group. Default: the group of the container's process.")),
+            ("uid", userID, "The owner. Default: the user of the container's process."),
+            ("gid", userID, "The group. Default: the group of the container's process."),
         ]
     )
     .described(
@@ -190,17 +160,12 @@ extension AppSchema {
     static let secretFile = JSONSchema.object(
         required: ["name"],
         [
-            ("name", .string.described("The secret's name.")),
-            ("destination", .string.described("The absolute path in the container. Default: `/run/secrets/NAME`.")),
-            ("mode", .string.described("The file's permissions in octal. Default: `0444`.")),
-            (
-                "uid",
-                userID.described("The file's owner. Default: 0 if everyone may read it, otherwise the process's user.")
-            ),
-            ("gid", userID.described("The file's group. Default: 0.")),
+            ("name", .string, "The secret's name."),
+            ("destination", .string, "The absolute path in the container. Default: `/run/secrets/NAME`."),
+            ("mode", .string, "The file's permissions in octal. Default: `0444`."),
+            ("uid", userID, "The file's owner. Default: 0 if everyone may read it, otherwise the process's user."),
+            ("gid", userID, "The file's group. Default: 0."),
         ]
     )
-    .described(
-        "The short form is the secret's name. The file is read-only, and is stored on a tmpfs."
-    )
+    .described("The short form is the secret's name. The file is read-only, and is stored on a tmpfs.")
 }

@@ -26,36 +26,25 @@ enum AppSchema {
     static let app = JSONSchema.object(
         required: ["name", "services"],
         [
+            ("name", name, "The app's name: up to \(Name.maximumLength) lowercase letters, digits and inner hyphens."),
             (
-                "name",
-                name.described(
-                    "The app's name: up to \(Name.maximumLength) lowercase letters, digits and inner hyphens."
-                )
+                "labels", .strings,
+                """
+                The app's labels, as `key=value`. Containers do not inherit them. A label can have up to \
+                \(Labels.maximumBytes) bytes, and its key cannot contain white space.
+                """
             ),
             (
-                "labels",
-                .strings.described(
-                    """
-                    The app's labels, as `key=value`. Containers do not inherit them. A label can have up to \
-                    \(Labels.maximumBytes) bytes, and its key cannot contain white space.
-                    """
-                )
+                "services", .list(of: service).with("minItems", .number("1")),
+                "The app's services: 1 to \(AppFile.maximumServices), with unique names."
             ),
+            ("secrets", .map(of: secretSource), "The secrets whose values are set by a deploy, by name."),
             (
-                "services",
-                .list(of: service).with("minItems", .number("1")).described(
-                    "The app's services: 1 to \(AppFile.maximumServices), with unique names."
-                )
+                "inactive_services", .strings,
+                "The names of other services that a deploy keeps as they are, if the app has them. For a compose file, "
+                    + "these are the services whose profiles are not enabled."
             ),
-            ("secrets", .map(of: secretSource).described("The secrets whose values are set by a deploy, by name.")),
-            (
-                "inactive_services",
-                .strings.described(
-                    "The names of other services that a deploy keeps as they are, if the app has them. For a compose file, "
-                        + "these are the services whose profiles are not enabled."
-                )
-            ),
-            ("$schema", .string.described("The location of the JSON Schema, for editors. Stellar ignores it.")),
+            ("$schema", .string, "The location of the JSON Schema, for editors. Stellar ignores it."),
         ]
     )
     .described(
@@ -69,40 +58,32 @@ enum AppSchema {
 
     static let service = JSONSchema.object(
         required: ["name"],
-        ServiceField.all.map { ($0.name, $0.schema) }
+        properties: ServiceField.all.map { ($0.name, $0.schema) }
     ).requiring(anyOf: "image", "build")
 
     static let secretSource = JSONSchema.object([
-        ("generate", .boolean.described("If true, the first deploy generates a random value.")),
-        ("file", .string.described("The file that `sctl` reads the value from, relative to the app file.")),
-        ("environment", .string.described("The environment variable that `sctl` reads the value from.")),
+        ("generate", .boolean, "If true, the first deploy generates a random value."),
+        ("file", .string, "The file that `sctl` reads the value from, relative to the app file."),
+        ("environment", .string, "The environment variable that `sctl` reads the value from."),
     ])
-    .described(
-        "Each secret has exactly one of these fields."
-    )
+    .described("Each secret has exactly one of these fields.")
 
     static let build = JSONSchema.object([
+        ("context", .string, "The directory to build in, relative to the app file, or a Git URL. Default: `.`."),
+        ("dockerfile", .string, "The Dockerfile, relative to the context. Default: `Dockerfile`."),
+        ("target", .string, "The stage to build. Default: the last stage."),
+        ("args", .strings, "Build arguments, as `KEY=value`."),
+        ("dockerfile_inline", .string, "The text of the Dockerfile. Use this instead of `dockerfile`."),
         (
-            "context",
-            .string.described("The directory to build in, relative to the app file, or a Git URL. Default: `.`.")
+            "additional_contexts", .stringMap,
+            "Contexts by name: a directory, a URL, `docker-image://IMAGE` or `service:NAME`."
         ),
-        ("dockerfile", .string.described("The Dockerfile, relative to the context. Default: `Dockerfile`.")),
-        ("target", .string.described("The stage to build. Default: the last stage.")),
-        ("args", .strings.described("Build arguments, as `KEY=value`.")),
-        ("dockerfile_inline", .string.described("The text of the Dockerfile. Use this instead of `dockerfile`.")),
-        (
-            "additional_contexts",
-            .stringMap.described("Contexts by name: a directory, a URL, `docker-image://IMAGE` or `service:NAME`.")
-        ),
-        (
-            "secrets",
-            JSONSchema.map(of: secretSource).described("Build secrets by ID, each with `file` or `environment`.")
-        ),
-        ("ssh", .stringMap.described("The paths of SSH keys by ID. An empty path is your SSH agent.")),
-        ("network", JSONSchema.words(AppDecoder.buildNetworks).described("The network of `RUN` instructions.")),
-        ("extra_hosts", .strings.described("Entries for `/etc/hosts` during the build, as `NAME=ADDRESS`.")),
-        ("pull", .boolean.described("If true, base images are pulled even if the builder has them.")),
-        ("no_cache", .boolean.described("If true, the build cache is not used.")),
+        ("secrets", .map(of: secretSource), "Build secrets by ID, each with `file` or `environment`."),
+        ("ssh", .stringMap, "The paths of SSH keys by ID. An empty path is your SSH agent."),
+        ("network", .words(AppDecoder.buildNetworks), "The network of `RUN` instructions."),
+        ("extra_hosts", .strings, "Entries for `/etc/hosts` during the build, as `NAME=ADDRESS`."),
+        ("pull", .boolean, "If true, base images are pulled even if the builder has them."),
+        ("no_cache", .boolean, "If true, the build cache is not used."),
     ])
     .described(
         """
@@ -112,99 +93,79 @@ enum AppSchema {
     )
 
     static let process = JSONSchema.object([
-        ("uid", userID.described("The user ID. Default: the image's user, or 0 if only `gid` is set.")),
-        ("gid", userID.described("The group ID. Default: the image's group, or 0 if only `uid` is set.")),
+        ("uid", userID, "The user ID. Default: the image's user, or 0 if only `gid` is set."),
+        ("gid", userID, "The group ID. Default: the image's group, or 0 if only `uid` is set."),
         (
-            "user",
-            .string.described(
-                """
-                The user to run as: `NAME`, `NAME:GROUP`, `UID` or `UID:GID`. Names are looked up in the image. Use \
-                this instead of `uid` and `gid`.
-                """
-            )
+            "user", .string,
+            """
+            The user to run as: `NAME`, `NAME:GROUP`, `UID` or `UID:GID`. Names are looked up in the image. Use \
+            this instead of `uid` and `gid`.
+            """
         ),
         (
-            "args",
-            .strings.described(
-                "Replaces both the image's entrypoint and its command. Use this instead of `entrypoint` and `command`."
-            )
+            "args", .strings,
+            "Replaces both the image's entrypoint and its command. Use this instead of `entrypoint` and `command`."
         ),
-        ("entrypoint", .strings.described("Replaces the image's entrypoint, and drops its command.")),
-        ("command", .strings.described("Replaces the image's command.")),
+        ("entrypoint", .strings, "Replaces the image's entrypoint, and drops its command."),
+        ("command", .strings, "Replaces the image's command."),
         (
-            "env",
-            .strings.described(
-                """
-                Environment variables, as `KEY=value`. They add to or override those of the image. `secret://NAME` in \
-                a value is replaced with that secret.
-                """
-            )
+            "env", .strings,
+            """
+            Environment variables, as `KEY=value`. They add to or override those of the image. `secret://NAME` in \
+            a value is replaced with that secret.
+            """
         ),
-        ("workdir", .string.described("The working directory, as an absolute path. Default: the image's.")),
+        ("workdir", .string, "The working directory, as an absolute path. Default: the image's."),
     ])
 
     static let resources = JSONSchema.object([
         (
-            "cpu",
-            .anyOf(.number, .string).described(
-                """
-                The CPU limit in cores, such as `0.5` or `500m`, from \(Resources.minimumCPUMillis)m to \
-                \(Resources.maximumCPUMillis / 1000). Default: no limit.
-                """
-            )
+            "cpu", .anyOf(.number, .string),
+            """
+            The CPU limit in cores, such as `0.5` or `500m`, from \(Resources.minimumCPUMillis)m to \
+            \(Resources.maximumCPUMillis / 1000). Default: no limit.
+            """
         ),
         (
-            "memory",
-            .size.described(
-                """
-                The memory limit, including swap, in bytes or with a unit such as `256MB` or `256MiB`. At least \
-                \(Resources.minimumMemory >> 20) MiB. It reserves nothing; see `reservations`. Default: no limit.
-                """
-            )
+            "memory", .size,
+            """
+            The memory limit, including swap, in bytes or with a unit such as `256MB` or `256MiB`. At least \
+            \(Resources.minimumMemory >> 20) MiB. It reserves nothing; see `reservations`. Default: no limit.
+            """
         ),
         (
-            "pids",
-            .integer(1...Int(Resources.maximumPids)).described(
-                "The maximum number of processes and threads. Default: 4096."
-            )
+            "pids", .integer(1...Int(Resources.maximumPids)),
+            "The maximum number of processes and threads. Default: 4096."
         ),
         (
-            "oom_score_adj",
-            .integer(-1000...1000).described(
-                """
-                When the node runs out of memory, the kernel kills containers with higher scores first. A negative \
-                score needs the `admin` role. Default: 0.
-                """
-            )
+            "oom_score_adj", .integer(-1000...1000),
+            """
+            When the node runs out of memory, the kernel kills containers with higher scores first. A negative \
+            score needs the `admin` role. Default: 0.
+            """
         ),
     ])
 
     static let reservations = JSONSchema.object([
         (
-            "cpu",
-            .anyOf(.number, .string).described(
-                "Cores, such as `0.5` or `500m`. Nodes with this much unreserved CPU are preferred. Default: none."
-            )
+            "cpu", .anyOf(.number, .string),
+            "Cores, such as `0.5` or `500m`. Nodes with this much unreserved CPU are preferred. Default: none."
         ),
         (
-            "memory",
-            .size.described(
-                """
-                A replica is placed only on a node with this much unreserved memory. A job must fit when it is \
-                placed, but holds no reservation. At most `resources.memory`. Default: none.
-                """
-            )
+            "memory", .size,
+            """
+            A replica is placed only on a node with this much unreserved memory. A job must fit when it is \
+            placed, but holds no reservation. At most `resources.memory`. Default: none.
+            """
         ),
     ])
 
     static let capabilities = JSONSchema.object([
         (
-            "add",
-            .strings.described(
-                "Capabilities to add, such as `NET_ADMIN`. `ALL` adds all that the daemon has. Needs the `admin` role."
-            )
+            "add", .strings,
+            "Capabilities to add, such as `NET_ADMIN`. `ALL` adds all that the daemon has. Needs the `admin` role."
         ),
-        ("drop", .strings.described("Capabilities to drop, or `ALL`. Applied before `add`.")),
+        ("drop", .strings, "Capabilities to drop, or `ALL`. Applied before `add`."),
     ])
     .described(
         """
@@ -215,30 +176,24 @@ enum AppSchema {
 
     static let logging = JSONSchema.object([
         (
-            "max_size",
-            .size.described(
-                "The size of one log file, from 64 KiB to 1 TiB. Default: `\(LogLimits().maxSize >> 20)MiB`."
-            )
+            "max_size", .size,
+            "The size of one log file, from 64 KiB to 1 TiB. Default: `\(LogLimits().maxSize >> 20)MiB`."
         ),
-        (
-            "max_files",
-            .integer(1...100).described("The number of log files to keep. Default: \(LogLimits().maxFiles).")
-        ),
+        ("max_files", .integer(1...100), "The number of log files to keep. Default: \(LogLimits().maxFiles)."),
     ])
-    .described(
-        "A change takes effect the next time a replica starts."
-    )
+    .described("A change takes effect the next time a replica starts.")
 
-    static let ulimits = JSONSchema.object(ProcessLimit.knownNames.map { ($0, .anyOf(limit, ulimit)) }).described(
-        """
-        Each value is a number, `unlimited`, or an object with `soft` and `hard`. `nofile` cannot be unlimited; by \
-        default, its soft limit is 1024 and its hard limit 524288.
-        """
-    )
+    static let ulimits = JSONSchema.object(properties: ProcessLimit.knownNames.map { ($0, .anyOf(limit, ulimit)) })
+        .described(
+            """
+            Each value is a number, `unlimited`, or an object with `soft` and `hard`. `nofile` cannot be unlimited; by \
+            default, its soft limit is 1024 and its hard limit 524288.
+            """
+        )
 
     static let ulimit = JSONSchema.object([
-        ("soft", limit.described("The enforced limit, which the process may raise. Default: the same as `hard`.")),
-        ("hard", limit.described("The ceiling for the soft limit. Default: the same as `soft`.")),
+        ("soft", limit, "The enforced limit, which the process may raise. Default: the same as `hard`."),
+        ("hard", limit, "The ceiling for the soft limit. Default: the same as `soft`."),
     ])
 }
 

@@ -12,21 +12,11 @@ package struct AppSpec: Sendable, Hashable {
         self.app = app
     }
 
-    /// Parses and validates an app file, or the `definition` in the output of `sctl apps inspect --format json`.
-    package init(file bytes: [UInt8]) throws(AppFileErrors) {
-        try self.init(file: bytes, parsed: AppFile.document(bytes))
-    }
-
-    /// Validates an app file that is already parsed. The offsets in `parsed` must point into `bytes`.
+    /// Validates an app file, or the `definition` in the output of `sctl apps inspect --format json`. The offsets in `parsed`
+    /// must point into `bytes`.
     package init(file bytes: [UInt8], parsed: JSONNode) throws(AppFileErrors) {
-        var document = parsed
-        if case .object(let members) = document.value,
-            let definition = members.first(where: { $0.name == "definition" })?.node,
-            case .object = definition.value
-        {
-            document = definition
-        }
-        try self.init(document, bytes: bytes)
+        let definition = parsed["definition"].flatMap { $0.objectMembers == nil ? nil : $0 }
+        try self.init(definition ?? parsed, bytes: bytes)
     }
 
     /// Decodes and validates a document. Without `bytes`, errors have no line and column.

@@ -102,13 +102,7 @@ package struct DocumentReader {
 
     /// Formats a member name for a path, quoting it if it has unusual characters.
     private static func shown(_ name: String) -> String {
-        let plain =
-            !name.isEmpty && name.utf8.count <= 80
-            && name.utf8.allSatisfy {
-                ($0 | 0x20 >= UInt8(ascii: "a") && $0 | 0x20 <= UInt8(ascii: "z")) || $0 == UInt8(ascii: "_")
-                    || $0 == UInt8(ascii: "-") || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0)
-            }
-        return plain ? name : quoted(name)
+        name.utf8.count <= 80 && Name.isWord(name, marks: "_-") ? name : quoted(name)
     }
 
     // MARK: Values

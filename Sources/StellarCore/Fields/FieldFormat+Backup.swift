@@ -26,23 +26,17 @@ extension AppSchema {
         required: ["dump", "restore"],
         [
             (
-                "dump",
-                .anyOf(.string, .strings).described(
-                    "The command that writes a dump to standard output. A string runs in a shell."
-                )
+                "dump", .anyOf(.string, .strings),
+                "The command that writes a dump to standard output. A string runs in a shell."
             ),
             (
-                "restore",
-                .anyOf(.string, .strings).described(
-                    "The command that reads the dump from standard input, after the service has started."
-                )
+                "restore", .anyOf(.string, .strings),
+                "The command that reads the dump from standard input, after the service has started."
             ),
             (
-                "replaces",
-                JSONSchema.strings.described(
-                    "The service's volumes whose data is all in the dump, by name or mount path. Backups leave them out, and "
-                        + "a restore empties them. Without this list, a restore prefers the volumes' files to the dump."
-                )
+                "replaces", .strings,
+                "The service's volumes whose data is all in the dump, by name or mount path. Backups leave them out, and "
+                    + "a restore empties them. Without this list, a restore prefers the volumes' files to the dump."
             ),
         ]
     )
@@ -52,16 +46,11 @@ extension AppDecoder {
     fileprivate mutating func backup(_ fields: DocumentReader.Fields, of service: Service) -> BackupPolicy? {
         guard let node = fields.node("backup") else { return nil }
         if case .bool(let isOn) = node.value { return isOn ? .files : .disabled }
-        let path = fields.path("backup")
-        guard let inner = reader.object(node, path, of: "a backup setting", known: AppSchema.backup.names) else {
+        guard let inner = object("backup", in: fields, of: "a backup setting", schema: AppSchema.backup) else {
             return nil
         }
         guard service.job == nil else {
-            reader.report(
-                path,
-                at: node.offset,
-                "a job has no running replica to dump; set this on the database's service"
-            )
+            report("backup", of: fields, "a job has no running replica to dump; set this on the database's service")
             return nil
         }
         let dump = backupCommand(inner, "dump", purpose: "writes the dump to standard output")
@@ -71,11 +60,7 @@ extension AppDecoder {
         // A path may be that of a volume that the image declares, which is not known yet.
         for (text, place) in entries
         where PathRule.problem(with: text) != nil && service.volume(replacedAs: text) == nil {
-            reader.report(
-                place.path,
-                at: place.node.offset,
-                "the service does not write to a volume \(quoted(text)); use a volume's name or mount path"
-            )
+            report(place, "the service does not write to a volume \(quoted(text)); use a volume's name or mount path")
         }
         return .dump(.init(dump: dump, restore: restore, replaces: entries.map(\.text)))
     }
@@ -89,7 +74,7 @@ extension AppDecoder {
             let command = limitedStrings(fields, name).map(\.text)
             if command.first?.isEmpty == false { return command }
         }
-        reader.report(fields.path(name), at: fields.offset(name), "is required; set the command that \(purpose)")
+        report(name, of: fields, "is required; set the command that \(purpose)")
         return []
     }
 }

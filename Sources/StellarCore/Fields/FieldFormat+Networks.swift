@@ -1,11 +1,7 @@
 extension FieldFormat<[ServiceNetwork]> {
     /// A list of networks, each a name or an object.
     static var networks: Self {
-        Self(
-            schema: .list(of: .anyOf(.string, AppSchema.serviceNetwork)),
-            decode: { $0.networks($1.fields, of: $1.service) },
-            encode: { .array($0.map(\.node)) }
-        )
+        .list(of: .anyOf(.string, AppSchema.serviceNetwork), encode: \.node) { $0.networks($1.fields, of: $1.service) }
     }
 }
 
@@ -43,14 +39,13 @@ extension AppDecoder {
         } else {
             return places.compactMap { place in network(place).flatMap { isValid($0, at: place) ? $0 : nil } }
         }
-        reader.report(fields.path("networks"), at: fields.offset("networks"), problem)
+        report("networks", of: fields, problem)
         return []
     }
 
     private mutating func network(_ place: DocumentReader.Place) -> ServiceNetwork? {
         if case .string(let name) = place.node.value { return ServiceNetwork(name: name) }
-        let known = AppSchema.serviceNetwork.names
-        guard let fields = reader.object(place.node, place.path, of: "a network", known: known) else { return nil }
+        guard let fields = object(place, of: "a network", schema: AppSchema.serviceNetwork) else { return nil }
         return ServiceNetwork(
             name: reader.string(fields, "name") ?? "",
             isExternal: reader.bool(fields, "external") ?? false,
@@ -71,7 +66,7 @@ extension AppDecoder {
         } else {
             return true
         }
-        reader.report(place.path, at: place.node.offset, problem)
+        report(place, problem)
         return false
     }
 }

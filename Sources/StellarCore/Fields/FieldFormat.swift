@@ -8,6 +8,24 @@ struct FieldFormat<Value: Sendable>: Sendable {
     var encode: @Sendable (Value) -> JSONNode.Value
     var isRequired = false
 
+    /// A value with a structure of its own, usually an object.
+    static func value(
+        _ schema: JSONSchema,
+        encode: @escaping @Sendable (Value) -> JSONNode,
+        decode: @escaping Decode
+    ) -> Self {
+        Self(schema: schema, decode: decode, encode: { encode($0).value })
+    }
+
+    /// A list of such values.
+    static func list<Element>(
+        of schema: JSONSchema,
+        encode: @escaping @Sendable (Element) -> JSONNode,
+        decode: @escaping Decode
+    ) -> Self where Value == [Element] {
+        Self(schema: .list(of: schema), decode: decode, encode: { .array($0.map(encode)) })
+    }
+
     /// The format of an optional property. A missing field is nil.
     static func optional<Wrapped>(_ format: FieldFormat<Wrapped>) -> Self where Value == Wrapped? {
         Self(
@@ -58,7 +76,7 @@ extension FieldFormat<[String]> {
             decode: { decoder, source in
                 decoder.limitedStrings(source.fields, source.name).compactMap { text, place in
                     if isValid(text) { return text }
-                    decoder.reader.report(place.path, at: place.node.offset, "invalid \(what) \(quoted(text))")
+                    decoder.report(place, "invalid \(what) \(quoted(text))")
                     return nil
                 }
             },

@@ -14,11 +14,7 @@ extension ServiceField {
             "capabilities",
             \.capabilities,
             summary: "Linux capabilities to add or drop.",
-            format: FieldFormat(
-                schema: AppSchema.capabilities,
-                decode: { $0.capabilities($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.capabilities, encode: AppFile.node) { $0.capabilities($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { capabilities, _ in capabilities.add.isEmpty ? [] : ["added capabilities"] },
             visibility: .visible
@@ -91,11 +87,7 @@ extension ServiceField {
             "ulimits",
             \.ulimits,
             summary: "The process's resource limits; see getrlimit(2).",
-            format: FieldFormat(
-                schema: AppSchema.ulimits,
-                decode: { $0.ulimits($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.ulimits, encode: AppFile.node) { $0.ulimits($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { limits, _ in limits.flatMap(\.privileges) },
             visibility: .visible
@@ -125,11 +117,7 @@ extension ServiceField {
             "logging",
             \.logging,
             summary: "How much of a replica's output is kept.",
-            format: FieldFormat(
-                schema: AppSchema.logging,
-                decode: { $0.logging($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.logging, encode: AppFile.node) { $0.logging($1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -175,11 +163,7 @@ extension ServiceField {
             "pre_start",
             \.preStart,
             summary: "Commands that must succeed before a new version starts, such as a migration.",
-            format: FieldFormat(
-                schema: .list(of: AppSchema.step),
-                decode: { $0.preStart($1.fields) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: AppSchema.step, encode: AppFile.node) { $0.preStart($1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .only { $0.map(\.visibleParts) }
@@ -188,13 +172,7 @@ extension ServiceField {
             "job",
             \.job,
             summary: "Makes the service a job, which runs to completion: in a deploy, on a schedule or on request.",
-            format: .optional(
-                FieldFormat(
-                    schema: AppSchema.job,
-                    decode: { $0.job($1.fields) },
-                    encode: { AppFile.node(of: $0).value }
-                )
-            ),
+            format: .optional(.value(AppSchema.job, encode: AppFile.node) { $0.job($1.fields) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -203,11 +181,7 @@ extension ServiceField {
             "files",
             \.files,
             summary: "Files and small directories that are deployed with the app.",
-            format: FieldFormat(
-                schema: .list(of: .anyOf(.string, AppSchema.file)),
-                decode: { $0.files($1.fields, of: $1.service) },
-                encode: { .array($0.map(\.node)) }
-            ),
+            format: .list(of: .anyOf(.string, AppSchema.file), encode: \.node) { $0.files($1.fields, of: $1.service) },
             change: .recreatesContainer,
             role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
             // The hash is secret too, because it would confirm a guess of a password in the file.
@@ -286,11 +260,9 @@ extension ServiceField {
             "secrets",
             \.secrets,
             summary: "The secrets that the containers get as files, by default in `/run/secrets`.",
-            format: FieldFormat(
-                schema: .list(of: .anyOf(.string, AppSchema.secretFile)),
-                decode: { $0.secretFiles($1.fields, of: $1.service) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: .anyOf(.string, AppSchema.secretFile), encode: AppFile.node) {
+                $0.secretFiles($1.fields, of: $1.service)
+            },
             change: .recreatesContainer,
             role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
             visibility: .visible
@@ -308,13 +280,7 @@ extension ServiceField {
             "build",
             \.build,
             summary: "How `sctl deploy` builds the image.",
-            format: .optional(
-                FieldFormat(
-                    schema: .anyOf(.string, AppSchema.build),
-                    decode: { $0.build($1.fields) },
-                    encode: { AppFile.node(of: $0).value }
-                )
-            ),
+            format: .optional(.value(.anyOf(.string, AppSchema.build), encode: AppFile.node) { $0.build($1.fields) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .secret

@@ -70,11 +70,7 @@ extension ServiceField {
             "process",
             \.process,
             summary: "The command, user and environment. Default: the image's.",
-            format: FieldFormat(
-                schema: AppSchema.process,
-                decode: { $0.process($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.process, encode: AppFile.node) { $0.process($1.fields) },
             change: .recreatesContainer,
             role: .deploy,
             visibility: .only(\.visibleParts)
@@ -96,11 +92,7 @@ extension ServiceField {
             "network",
             \.networkMode,
             summary: "The containers' network. Default: `true`, the cluster's network.",
-            format: FieldFormat(
-                schema: AppSchema.network,
-                decode: { $0.networkMode($1.fields) },
-                encode: { $0.node.value }
-            ),
+            format: .value(AppSchema.network, encode: \.node) { $0.networkMode($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { mode, _ in mode == .host ? ["the host network"] : [] },
             visibility: .visible
@@ -109,11 +101,7 @@ extension ServiceField {
             "mounts",
             \.mounts,
             summary: "Host directories and other file systems to mount.",
-            format: FieldFormat(
-                schema: .list(of: AppSchema.mount),
-                decode: { $0.mounts($1.fields) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: AppSchema.mount, encode: AppFile.node) { $0.mounts($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { mounts, allowed in mounts.flatMap { $0.privileges(allowedMounts: allowed) } },
             visibility: .visible
@@ -122,11 +110,9 @@ extension ServiceField {
             "volumes",
             \.volumes,
             summary: "Directories whose data outlives containers.",
-            format: FieldFormat(
-                schema: .list(of: .anyOf(.string, AppSchema.volume)),
-                decode: { $0.volumes($1.fields, beside: $1.service.mounts) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: .anyOf(.string, AppSchema.volume), encode: AppFile.node) {
+                $0.volumes($1.fields, beside: $1.service.mounts)
+            },
             change: .recreatesContainer,
             role: .adminIf { volumes, _ in volumes.flatMap { Mount.privileges(ofDestination: $0.destination) } },
             visibility: .visible
@@ -144,13 +130,7 @@ extension ServiceField {
             "standby",
             \.standby,
             summary: "Keeps standby copies of the service's volumes on other nodes.",
-            format: .optional(
-                FieldFormat(
-                    schema: AppSchema.standby,
-                    decode: { $0.standby($1.fields) },
-                    encode: { AppFile.node(of: $0).value }
-                )
-            ),
+            format: .optional(.value(AppSchema.standby, encode: AppFile.node) { $0.standby($1.fields) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -159,11 +139,9 @@ extension ServiceField {
             "endpoints",
             \.endpoints,
             summary: "Ports that are announced in DNS or served by the proxy.",
-            format: FieldFormat(
-                schema: .list(of: .anyOf(AppSchema.shortEndpoint, AppSchema.endpoint)),
-                decode: { $0.endpoints($1.fields) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: .anyOf(AppSchema.shortEndpoint, AppSchema.endpoint), encode: AppFile.node) {
+                $0.endpoints($1.fields)
+            },
             change: .keepsContainer,
             role: .adminIf { endpoints, _ in Endpoint.privileges(of: endpoints) },
             visibility: .only { $0.map(\.visibleParts) }
@@ -172,11 +150,7 @@ extension ServiceField {
             "ports",
             \.ports,
             summary: "Ports to publish on the nodes, such as `8080:80`.",
-            format: FieldFormat(
-                schema: .list(of: .anyOf(.string, AppSchema.port)),
-                decode: { $0.ports($1.fields) },
-                encode: { .array($0.map(AppFile.node(of:))) }
-            ),
+            format: .list(of: .anyOf(.string, AppSchema.port), encode: AppFile.node) { $0.ports($1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -209,11 +183,7 @@ extension ServiceField {
             \.placementPreference,
             summary: "Which nodes may run the replicas, and how to spread them.",
             format: .optional(
-                FieldFormat(
-                    schema: AppSchema.placementPreference,
-                    decode: { $0.placementPreference($1.fields) },
-                    encode: { AppFile.node(of: $0).value }
-                )
+                .value(AppSchema.placementPreference, encode: AppFile.node) { $0.placementPreference($1.fields) }
             ),
             change: .keepsContainer,
             role: .deploy,
@@ -297,11 +267,9 @@ extension ServiceField {
             "restart",
             \.restart,
             summary: "When to restart a replica whose process exits.",
-            format: FieldFormat(
-                schema: .anyOf(.boolean, AppSchema.restartCondition, AppSchema.restart),
-                decode: { $0.restart($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(.anyOf(.boolean, AppSchema.restartCondition, AppSchema.restart), encode: AppFile.node) {
+                $0.restart($1.fields)
+            },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -320,11 +288,7 @@ extension ServiceField {
             "update",
             \.update,
             summary: "How replicas are replaced in a rolling update.",
-            format: FieldFormat(
-                schema: AppSchema.update,
-                decode: { $0.update($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.update, encode: AppFile.node) { $0.update($1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -333,11 +297,7 @@ extension ServiceField {
             "resources",
             \.resources,
             summary: "Limits on CPU, memory and processes.",
-            format: FieldFormat(
-                schema: AppSchema.resources,
-                decode: { $0.resources($1.fields) },
-                encode: { AppFile.node(of: $0).value }
-            ),
+            format: .value(AppSchema.resources, encode: AppFile.node) { $0.resources($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { resources, _ in resources.privileges },
             visibility: .visible
@@ -359,13 +319,7 @@ extension ServiceField {
             "health_check",
             \.healthCheck,
             summary: "The check that decides whether a replica gets traffic.",
-            format: .optional(
-                FieldFormat(
-                    schema: AppSchema.healthCheck,
-                    decode: { $0.healthCheck($1.fields) },
-                    encode: { AppFile.node(of: $0).value }
-                )
-            ),
+            format: .optional(.value(AppSchema.healthCheck, encode: AppFile.node) { $0.healthCheck($1.fields) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .only { $0?.visibleParts }

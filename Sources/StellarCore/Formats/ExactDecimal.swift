@@ -6,7 +6,7 @@ package struct ExactDecimal: Sendable, Hashable {
     let significand: UInt64
     let scale: Int
     /// Whether the text began with `-`.
-    package let negative: Bool
+    private let negative: Bool
 
     /// The maximum magnitude of the exponent. No app file field needs more.
     private static let maximumExponent = 40
@@ -70,15 +70,5 @@ package struct ExactDecimal: Sendable, Hashable {
             }
         }
         return value <= UInt128(Int64.max) ? UInt64(value) : nil
-    }
-
-    /// Whether the number is an integer.
-    package var isWhole: Bool {
-        var value = significand
-        for _ in 0..<max(0, scale) {
-            guard value % 10 == 0 else { return false }
-            value /= 10
-        }
-        return true
     }
 }

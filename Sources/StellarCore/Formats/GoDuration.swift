@@ -39,7 +39,7 @@ package enum GoDuration {
             fraction = takeDigits(&rest)
         }
         guard !(whole.isEmpty && fraction.isEmpty) else { return nil }
-        let unitBytes = rest.prefix { $0 != UInt8(ascii: ".") && !isDigit($0) }
+        let unitBytes = rest.prefix { $0 != UInt8(ascii: ".") && !$0.isASCIIDigitCode }
         rest = rest.dropFirst(unitBytes.count)
         guard let unit = nanoseconds(unit: String(decoding: unitBytes, as: UTF8.self)) else { return nil }
         var value: Int128 = 0
@@ -57,13 +57,9 @@ package enum GoDuration {
     }
 
     private static func takeDigits(_ rest: inout ArraySlice<UInt8>) -> ArraySlice<UInt8> {
-        let digits = rest.prefix(while: isDigit)
+        let digits = rest.prefix(while: \.isASCIIDigitCode)
         rest = rest.dropFirst(digits.count)
         return digits
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool {
-        (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
     }
 
     private static func nanoseconds(unit: String) -> Int128? {

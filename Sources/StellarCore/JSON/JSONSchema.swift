@@ -43,8 +43,14 @@ struct JSONSchema: Sendable {
 
     static func anyOf(_ schemas: Self...) -> Self { Self(["anyOf": .array(schemas.map { JSONNode($0.value) })]) }
 
+    /// An object with these described members and no others.
+    static func object(required: [String] = [], _ members: [(name: String, schema: Self, description: String)]) -> Self
+    {
+        object(required: required, properties: members.map { ($0.name, $0.schema.described($0.description)) })
+    }
+
     /// An object with these members and no others.
-    static func object(required: [String] = [], _ members: [(name: String, schema: Self)]) -> Self {
+    static func object(required: [String] = [], properties members: [(name: String, schema: Self)]) -> Self {
         let properties = members.map { JSONNode.Member($0.name, JSONNode($0.schema.value)) }
         var schema = Self([
             "type": .string("object"), "additionalProperties": .bool(false), "properties": .object(properties),

@@ -60,7 +60,7 @@ extension Record {
     }
 
     /// Returns whether `text` is an IPv6 address (RFC 4291, section 2.2).
-    private static func isIPv6(_ text: String) -> Bool {
+    static func isIPv6(_ text: String) -> Bool {
         let halves = text.split(separator: "::", omittingEmptySubsequences: false).map(String.init)
         guard halves.count <= 2 else { return false }
         var groups = 0

@@ -66,8 +66,7 @@ public enum Secret {
     private static let dot = UInt8(ascii: ".")
 
     private static func isNameByte(_ byte: UInt8) -> Bool {
-        (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 0x20)
-            || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) || "_-.".utf8.contains(byte)
+        byte.isASCIILetterCode || byte.isASCIIDigitCode || "_-.".utf8.contains(byte)
     }
 }
 

@@ -127,7 +127,8 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         if host.first == "[" {
             guard let close = host.firstIndex(of: "]") else { return false }
             let address = host[host.index(after: host.startIndex)..<close]
-            guard !address.isEmpty, address.utf8.allSatisfy({ isHex($0) || $0 == UInt8(ascii: ":") }) else {
+            guard !address.isEmpty, address.utf8.allSatisfy({ $0.isASCIIHexDigitCode || $0 == UInt8(ascii: ":") })
+            else {
                 return false
             }
             let rest = host[host.index(after: close)...]
@@ -141,7 +142,7 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
     }
 
     private static func isPort(_ text: Substring) -> Bool {
-        guard (1...5).contains(text.utf8.count), text.utf8.allSatisfy(isDigit), let port = Int(text) else {
+        guard (1...5).contains(text.utf8.count), text.utf8.allSatisfy(\.isASCIIDigitCode), let port = Int(text) else {
             return false
         }
         return (1...65_535).contains(port)
@@ -153,7 +154,7 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         var separator: [UInt8] = []
         var previousIsLetter = false
         for byte in component.utf8 {
-            if (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) || isDigit(byte) {
+            if (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) || byte.isASCIIDigitCode {
                 let joined = String(decoding: separator, as: UTF8.self)
                 guard separator.isEmpty || [".", "_", "__"].contains(joined) || Set(separator) == [UInt8(ascii: "-")]
                 else { return false }
@@ -170,11 +171,10 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
     }
 
     private static func isTag(_ tag: Substring) -> Bool {
-        let punctuation = [UInt8(ascii: "_"), UInt8(ascii: "."), UInt8(ascii: "-")]
         let bytes = tag.utf8
         guard (1...maximumTagLength).contains(bytes.count), let first = bytes.first else { return false }
         return first != UInt8(ascii: ".") && first != UInt8(ascii: "-")
-            && bytes.allSatisfy { isDigit($0) || isLetter($0) || punctuation.contains($0) }
+            && bytes.allSatisfy { $0.isASCIIDigitCode || $0.isASCIILetterCode || "_.-".utf8.contains($0) }
     }
 
     private static func problem(withDigest digest: String) -> String? {
@@ -183,18 +183,9 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         guard parts.count == 2, let length = lengths[String(parts[0])] else {
             return "invalid digest \(quoted(digest)); use sha256: followed by 64 hexadecimal digits"
         }
-        guard parts[1].utf8.count == length, parts[1].utf8.allSatisfy({ isHex($0) && !isCapital($0) }) else {
+        guard parts[1].utf8.count == length, parts[1].utf8.allSatisfy("0123456789abcdef".utf8.contains) else {
             return "a \(parts[0]) digest must have \(length) lowercase hexadecimal digits"
         }
         return nil
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) }
-    private static func isCapital(_ byte: UInt8) -> Bool { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(byte) }
-    private static func isLetter(_ byte: UInt8) -> Bool {
-        (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte) || isCapital(byte)
-    }
-    private static func isHex(_ byte: UInt8) -> Bool {
-        isDigit(byte) || (UInt8(ascii: "a")...UInt8(ascii: "f")).contains(byte | 0x20)
     }
 }

@@ -30,23 +30,25 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
     /// A message for users that states the service's requirements and the state of the nodes.
     public let description: String
 
+    private init(app: String, service: Service, _ reason: Reason, _ problem: String) {
+        self.app = app
+        self.service = service.name
+        self.reason = reason
+        description = "cannot place service \(app).\(service.name): \(problem)"
+    }
+
     /// Creates an error for a service that has no eligible node.
     ///
     /// - Parameter reasons: The reasons that otherwise eligible nodes are unavailable.
     init(app: String, service: Service, nodes: [Node], reasons: [String] = []) {
-        self.app = app
-        self.service = service.name
-        let start = "cannot place service \(app).\(service.name): "
         let others = "available nodes: " + nodes.map { $0.id + Self.text(of: $0.labels) }.joined(separator: ", ")
         let available = reasons.isEmpty ? others : reasons.joined(separator: ", ")
         if nodes.isEmpty {
-            reason = .noNodes
-            description = start + "no nodes are available"
+            self.init(app: app, service: service, .noNodes, "no nodes are available")
         } else if let pinned = service.node {
-            reason = .pinnedNodeMissing
-            description = start + "it is pinned to node \(quoted(pinned)), which is not available; \(available)"
+            let problem = "it is pinned to node \(quoted(pinned)), which is not available; \(available)"
+            self.init(app: app, service: service, .pinnedNodeMissing, problem)
         } else {
-            reason = .preferenceUnmet
             let preference = service.placementPreference ?? PlacementPreference()
             var needs: [String] = []
             if !preference.nodeIDs.isEmpty {
@@ -55,29 +57,22 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             if !preference.labels.isEmpty {
                 needs.append("has the labels " + preference.labels.list.joined(separator: ", "))
             }
-            description =
-                start + "placement_preference needs a node that " + needs.joined(separator: " or ") + "; \(available)"
+            let problem = "placement_preference needs a node that " + needs.joined(separator: " or ") + "; \(available)"
+            self.init(app: app, service: service, .preferenceUnmet, problem)
         }
     }
 
     /// Creates an error for the service that takes its app over the limit on replicas.
     init(app: String, tooManyReplicasOf service: Service) {
-        self.app = app
-        self.service = service.name
-        reason = .tooManyReplicas
-        description =
-            "cannot place service \(app).\(service.name): the app has more than \(AppFile.maximumReplicas) replicas in total"
+        let problem = "the app has more than \(AppFile.maximumReplicas) replicas in total"
+        self.init(app: app, service: service, .tooManyReplicas, problem)
     }
 
     /// Creates an error for a service whose image supports none of the nodes' platforms.
     init(app: String, service: Service, platforms: Set<String>, nodes: [Node]) {
-        self.app = app
-        self.service = service.name
-        reason = .platformMismatch
         let available = nodes.map { "\($0.id) (\($0.capacity?.platform ?? "unknown"))" }.joined(separator: ", ")
-        description =
-            "cannot place service \(app).\(service.name): image \(service.image) supports only "
-            + platforms.sorted().joined(separator: ", ") + "; eligible nodes: \(available)"
+        let problem = "image \(service.image) supports only " + platforms.sorted().joined(separator: ", ")
+        self.init(app: app, service: service, .platformMismatch, "\(problem); eligible nodes: \(available)")
     }
 
     /// Creates an error for a replica whose volumes are on an ineligible node.
@@ -93,9 +88,6 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
 
     /// Creates an error for a service that cannot run on the nodes that have its host paths.
     init(app: String, service: Service, limits: [HostPathLimit], causes: [String]) {
-        self.app = app
-        self.service = service.name
-        reason = .hostPathsElsewhere
         let locations = Dictionary(grouping: limits, by: \.path).map { path, limits in
             let users = Set(limits.map(\.service)).sorted()
             let mounted = users == [service.name] ? "" : " (mounted by \(users.joined(separator: " and ")))"
@@ -107,25 +99,22 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             limits.allSatisfy(\.isDevice)
             ? "connect the device there"
             : "copy the data there and set \"node\" (x-stellar.node in a Compose file) on each service that mounts it"
-        description =
-            "cannot place service \(app).\(service.name): " + (locations.sorted() + causes).joined(separator: "; ")
-            + ". To use another node, \(advice)"
+        let problem = (locations.sorted() + causes).joined(separator: "; ")
+        self.init(app: app, service: service, .hostPathsElsewhere, "\(problem). To use another node, \(advice)")
     }
 
     /// Creates an error for a service that could run only outside its app's group.
     init(app: String, service: Service, group: String, limits: [HostPathLimit], reasons: [String]) {
-        self.app = app
-        self.service = service.name
-        reason = .preferenceUnmet
         let paths = limits.isEmpty ? "" : " with " + Set(limits.map(\.path)).sorted().joined(separator: " and ")
         let problem = "the app runs in the group \(group), which has no available node\(paths)"
         // A node that joins the group gets all of its apps, which is too much for an outage or a missing path.
         let label =
             ", or move a node from its own group into this one: \(Remedy("node", "label", "NODE", "\(NodeGroups.label)=\(group)"))"
-        description =
-            "cannot place service \(app).\(service.name): " + ([problem] + reasons).joined(separator: "; ")
+        let text =
+            ([problem] + reasons).joined(separator: "; ")
             + ". To use another node, set \"node\" (x-stellar.node in a Compose file)"
             + (reasons.isEmpty && limits.isEmpty ? label : "")
+        self.init(app: app, service: service, .preferenceUnmet, text)
     }
 
     /// Creates an error for the first replica that does not fit on any node.
