@@ -53,7 +53,7 @@ extension AppDecoder {
         guard let node = fields.node("tls") else { return nil }
         switch node.value {
         case .string(let text):
-            if text.lowercased() == "internal" { return .ownAuthority }
+            if text.lowercased() == "internal" { return .internalCA }
             let message =
                 "invalid value \(quoted(text)): use true, false, \"internal\" or an object with \"certificate\" and "
                 + "\"key\""

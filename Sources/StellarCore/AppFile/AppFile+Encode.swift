@@ -140,7 +140,7 @@ extension AppFile {
     private static func value(of certificate: Endpoint.HTTP.Certificate) -> JSONNode.Value {
         switch certificate {
         case .automatic: return .bool(true)
-        case .ownAuthority: return .string("internal")
+        case .internalCA: return .string("internal")
         case .files(let certificate, let key):
             var files = ObjectBuilder()
             files.add("certificate", .string(certificate))

@@ -34,7 +34,7 @@ extension Endpoint {
             /// CA.
             case automatic
             /// Always use the internal CA. In an app file, this is `"tls": "internal"`.
-            case ownAuthority
+            case internalCA
             /// Use PEM files on the nodes, given as the absolute paths of the certificate chain and the private key.
             /// This requires the admin role.
             case files(certificate: String, key: String)

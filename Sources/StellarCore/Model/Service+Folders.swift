@@ -3,12 +3,12 @@ extension Service {
     package var pinningPaths: Set<String> { Set(mounts.filter(\.pinsReplica).map(\.source)) }
 
     /// The host paths that the service bind-mounts with write access, and in which it can therefore store data.
-    public var writableFolders: Set<String> { Set(mounts.filter { $0.pinsReplica && !$0.isReadOnly }.map(\.source)) }
+    package var writableFolders: Set<String> { Set(mounts.filter { $0.pinsReplica && !$0.isReadOnly }.map(\.source)) }
 
     /// The ``writableFolders`` that are not part of the system, such as a socket in `/run`.
     package var dataFolders: Set<String> { Set(mounts.filter { $0.holdsData && !$0.isReadOnly }.map(\.source)) }
 
-    /// Whether the service stores data on its nodes, in volumes or in ``writableFolders``.
+    /// Whether the service stores data on its nodes, in volumes or in writable bind mounts.
     public var hasDataOnNodes: Bool { !volumes.isEmpty || !writableFolders.isEmpty }
 
     /// Whether two services of one app share a volume, or write to overlapping directories of a node.

@@ -103,7 +103,7 @@ public struct Service: Sendable, Hashable {
     ///
     /// If `nil`, the image's stop signal is used, or `SIGTERM` if it has none.
     public var stopSignal: String?
-    /// The time between the stop signal and `SIGKILL`, up to 1 hour.
+    /// The time between the stop signal and `SIGKILL`, up to 24 hours.
     public var stopGracePeriod: Duration
     /// How long to wait for proxied requests to finish before sending the stop signal, up to ``maximumDrainTimeout``.
     ///
