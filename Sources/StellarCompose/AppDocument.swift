@@ -154,13 +154,9 @@ package struct AppDocument: Sendable {
 
     /// Whether a document is a compose file, whose services are a mapping instead of a list.
     private static func isCompose(_ root: JSONNode) -> Bool {
-        guard case .object(let members) = root.value else { return false }
-        return members.contains { member in
-            if case .object = member.node.value {
-                Normalizer.serviceSections.contains(member.name)
-            } else {
-                member.name == "include"
-            }
+        (root.objectMembers ?? []).contains { member in
+            member.node.objectMembers == nil
+                ? member.name == "include" : Normalizer.serviceSections.contains(member.name)
         }
     }
 
@@ -169,7 +165,7 @@ package struct AppDocument: Sendable {
             let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
             return Diagnostic(.error, error.path, at: offset, error.message)
         }
-        return ComposeError(diagnostics: diagnostics.map(sources.locate))
+        return ComposeError(diagnostics.map(sources.locate))
     }
 }
 

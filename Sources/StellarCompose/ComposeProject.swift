@@ -158,9 +158,9 @@ public struct ComposeProject: Sendable {
         )
         let errors = document.diagnostics.filter { $0.severity == .error }
         let unreadable = (files.errors + secrets.errors).map(document.sources.locate)
-        guard errors.isEmpty else { throw ComposeError(diagnostics: errors + unreadable) }
+        guard errors.isEmpty else { throw ComposeError(errors + unreadable) }
         loaded = try resolved.validated()
-        guard files.errors.isEmpty else { throw ComposeError(diagnostics: unreadable) }
+        guard files.errors.isEmpty else { throw ComposeError(unreadable) }
         app = loaded.app
         self.document = document
         self.files = files.uploads
@@ -200,7 +200,7 @@ public struct ComposeProject: Sendable {
 
     /// Throws if a secret could not be read, which a deploy cannot do without.
     package func checkSecrets() throws(ComposeError) {
-        guard unreadableSecrets.isEmpty else { throw ComposeError(diagnostics: unreadableSecrets) }
+        guard unreadableSecrets.isEmpty else { throw ComposeError(unreadableSecrets) }
     }
 
     /// The path on this machine of a volume's ``Volume/source``, without links if it exists.

@@ -67,11 +67,9 @@ public struct ComposeError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The errors. There is at least one.
     public let diagnostics: [Diagnostic]
 
-    /// The errors, one per line.
-    public var description: String { diagnostics.map(\.description).joined(separator: "\n") }
-}
-
-extension ComposeError {
     package init(_ diagnostics: [Diagnostic]) { self.diagnostics = diagnostics }
     package init(_ message: String) { diagnostics = [Diagnostic(.error, "", at: nil, message)] }
+
+    /// The errors, one per line.
+    public var description: String { diagnostics.map(\.description).joined(separator: "\n") }
 }

@@ -10,30 +10,17 @@ package enum YAML {
             return members.flatMap { member in nested(scalar(member.name) + ":", member.node, isInList: false) }
         case .array(let elements) where !elements.isEmpty:
             return elements.flatMap { nested("-", $0, isInList: true) }
-        default: return [flat(node)]
+        case .string(let text): return [scalar(text)]
+        default: return [node.text(indented: false)]
         }
     }
 
     private static func nested(_ start: String, _ node: JSONNode, isInList: Bool) -> [String] {
         let inner = lines(node)
-        let isBlock =
-            switch node.value {
-            case .object(let members): !members.isEmpty
-            case .array(let elements): !elements.isEmpty
-            default: false
-            }
+        let isBlock = node.objectMembers?.isEmpty == false || node.arrayElements?.isEmpty == false
         guard isBlock else { return ["\(start) \(inner[0])"] }
         guard isInList else { return [start] + inner.map { "  \($0)" } }
         return ["\(start) \(inner[0])"] + inner.dropFirst().map { "  \($0)" }
-    }
-
-    private static func flat(_ node: JSONNode) -> String {
-        switch node.value {
-        case .string(let text): scalar(text)
-        case .object: "{}"
-        case .array: "[]"
-        default: node.text(indented: false)
-        }
     }
 
     /// Formats a string, quoting it if YAML could read it as another type or as syntax.

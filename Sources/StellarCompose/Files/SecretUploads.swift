@@ -50,22 +50,18 @@ struct SecretUploads {
         return true
     }
 
-    private struct Unreadable: Error {
-        var description: String
-    }
-
-    private func value(ofVariable name: String) throws(Unreadable) -> [UInt8] {
+    private func value(ofVariable name: String) throws(ProjectReader.Problem) -> [UInt8] {
         guard let value = variables[name] else {
-            throw Unreadable(description: "the environment variable \(quoted(name)) is not set")
+            throw ProjectReader.Problem(description: "the environment variable \(quoted(name)) is not set")
         }
         return Array(value.utf8)
     }
 
-    private func content(ofFile source: String) throws(Unreadable) -> [UInt8] {
+    private func content(ofFile source: String) throws(ProjectReader.Problem) -> [UInt8] {
         do {
             return try reader.read(source.isAbsolutePath ? source : "\(directory)/\(source)", limit: Secret.maximumSize)
         } catch {
-            throw Unreadable(description: "cannot read \(quoted(source)): \(error)")
+            throw ProjectReader.Problem(description: "cannot read \(quoted(source)): \(error)")
         }
     }
 }

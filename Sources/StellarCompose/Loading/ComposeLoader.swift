@@ -64,7 +64,7 @@ package struct ComposeLoader {
         let directory = directory(of: found.paths)
         let name = name(files: parsed, directory: directory, variables: variables, context: context)
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
-            return ProjectOutline(problem: ComposeError(diagnostics: [context.sources.locate(error)]))
+            return ProjectOutline(problem: ComposeError([context.sources.locate(error)]))
         }
         let sites = SiteFiles(in: directory, environment: projectEnvironment, files: files)
         // Otherwise a command for the site `staging` would act on that environment.
@@ -78,13 +78,12 @@ package struct ComposeLoader {
             variables: found.variables
         )
         .model(of: parsed)
-        func keys(of section: String) -> [String] { model[key: section]?.objectMembers?.map(\.name) ?? [] }
         return ProjectOutline(
             app: Name.app(forProject: withSite(name)),
             composeName: withSite(name),
             nameWithoutSite: name,
-            services: Normalizer.serviceSections.flatMap(keys),
-            volumes: keys(of: "volumes"),
+            services: model.serviceEntries.map(\.name),
+            volumes: model["volumes"]?.objectMembers?.map(\.name) ?? [],
             sites: sites
         )
     }

@@ -9,18 +9,17 @@ struct ModelResolver {
 
     mutating func enableProfiles(of services: [String], in model: JSONNode) {
         let named = Set(services.map { Name.suggestion(for: $0) })
-        for member in Normalizer.serviceSections.flatMap({ model[key: $0]?.objectMembers ?? [] })
-        where named.contains(Name.suggestion(for: member.name)) {
-            profiles.formUnion(member.node[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? [])
+        for member in model.serviceEntries where named.contains(Name.suggestion(for: member.name)) {
+            profiles.formUnion(member.node.profiles)
         }
     }
 
     func resolve(_ model: JSONNode) -> JSONNode {
         var isActive: [String: Bool] = [:]
         var unknown = profiles.subtracting(["*"])
-        for member in Normalizer.serviceSections.flatMap({ model[key: $0]?.objectMembers ?? [] }) {
+        for member in model.serviceEntries {
             isActive[member.name] = isActive[member.name] == true || isEnabled(member.node)
-            unknown.subtract(member.node[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? [])
+            unknown.subtract(member.node.profiles)
         }
         for name in unknown.sorted() { context.warn("no service has the profile \(quoted(name))", at: nil) }
         return Located(model, path: "").mapMembers { section, entries in
@@ -32,13 +31,11 @@ struct ModelResolver {
     }
 
     func inactiveServices(of model: JSONNode) -> [String] {
-        Normalizer.serviceSections.flatMap { model[key: $0]?.objectMembers ?? [] }.filter { !isEnabled($0.node) }.map(
-            \.name
-        )
+        model.serviceEntries.filter { !isEnabled($0.node) }.map(\.name)
     }
 
     private func isEnabled(_ service: JSONNode) -> Bool {
-        let own = service[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? []
+        let own = service.profiles
         return own.isEmpty || profiles.contains("*") || own.contains(where: profiles.contains)
     }
 
@@ -172,4 +169,11 @@ struct ModelResolver {
     private static func isOptional(_ entry: JSONNode) -> Bool {
         ["false", "no", "n", "off"].contains(entry[key: "required"]?.scalarText?.lowercased())
     }
+}
+
+extension JSONNode {
+    /// The services and jobs of a compose document.
+    var serviceEntries: [Member] { Normalizer.serviceSections.flatMap { self[$0]?.objectMembers ?? [] } }
+
+    fileprivate var profiles: [String] { self["profiles"]?.arrayElements?.compactMap(\.scalarText) ?? [] }
 }

@@ -31,7 +31,7 @@ package struct ComposeTranslation: Sendable {
     package init(_ project: ComposeModel, files: any ProjectFiles) {
         var translator = ProjectTranslator(project, files: files)
         name = translator.names.app
-        guard !project.root.isNull else {
+        guard project.root.value != .null else {
             document = project.root
             diagnostics = project.diagnostics
             return
@@ -48,10 +48,6 @@ package struct ComposeTranslation: Sendable {
         requirements = translator.diagnostics.requirements.merged
         fallbacks = translator.fallbacks
     }
-}
-
-extension JSONNode {
-    fileprivate var isNull: Bool { value == .null }
 }
 
 /// Translates the top level of a compose file, and holds what the services need to know about each other.
@@ -86,7 +82,7 @@ struct ProjectTranslator {
         directory = project.directory
         self.files = files
         home = project.environment["HOME"].flatMap { $0.pathParts.isEmpty ? nil : $0 }
-        services = ["services", "jobs", "x-jobs"].flatMap { root[$0]?.entries ?? [] }
+        services = Normalizer.serviceSections.flatMap { root[$0]?.entries ?? [] }
         declaredServices = ComposeValue(node: project.declaredServices, path: "services", offset: 0).entries
         mountedPaths = findMountedPaths()
     }

@@ -40,16 +40,10 @@ struct ComposeValue {
 
     var isNull: Bool { node.value == .null }
 
-    var isMapping: Bool { if case .object = node.value { true } else { false } }
+    var isMapping: Bool { node.objectMembers != nil }
 
     /// The text of a scalar; empty for any other value.
-    var text: String {
-        switch node.value {
-        case .string(let text), .number(let text): text
-        case .bool(let flag): "\(flag)"
-        case .null, .array, .object: ""
-        }
-    }
+    var text: String { node.scalarText ?? "" }
 
     /// The value as a boolean. Compose also accepts the words of YAML 1.1, and strings, which interpolation produces.
     var flag: Bool? {
