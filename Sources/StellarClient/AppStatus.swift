@@ -50,11 +50,8 @@ public struct AppStatus: ClusterResult {
         public var isReady: Bool { state == .running && health ?? .healthy == .healthy }
         private var status: ResultDocument { document["status"] }
 
-        /// The result as JSON.
         public let document: ResultDocument
-        /// Creates a result from its JSON.
         public init(document: ResultDocument) { self.document = document }
-        /// Whether a document is of this type.
         public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "status") }
     }
 
@@ -65,11 +62,8 @@ public struct AppStatus: ClusterResult {
         /// An explanation for the user.
         public var reason: String { document["reason"].text }
 
-        /// The result as JSON.
         public let document: ResultDocument
-        /// Creates a result from its JSON.
         public init(document: ResultDocument) { self.document = document }
-        /// Whether a document is of this type.
         public static func accepts(_ document: ResultDocument) -> Bool { document.has("outcome") }
     }
 
@@ -100,11 +94,8 @@ public struct AppStatus: ClusterResult {
         min(Double(document["recent_errors"].int ?? 0) / Double(max(document["recent_requests"].int ?? 0, 1)), 1)
     }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "state", "replicas") }
 }
 
@@ -139,11 +130,8 @@ public struct AppRevision: ClusterResult {
     /// The name of the commit's author; nil if unknown, or for the view role.
     public var author: String? { document["author"].string }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("version", "created_at") }
 }
 
@@ -176,10 +164,7 @@ public struct ReplicaResourceUsage: ClusterResult {
     /// The number of automatic restarts on this node.
     public var restarts: Int { document["restarts"].int ?? 0 }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "cpu_seconds") }
 }

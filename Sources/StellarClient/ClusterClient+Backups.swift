@@ -126,11 +126,8 @@ public struct RestorePlan: ClusterResult {
     /// Whether the data is from an earlier version, which ``RestoreOptions/includesCode`` would bring back.
     public var offersCode: Bool { document["offers_code"].isTrue }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("backup", "discards_writes") }
 }
 

@@ -34,11 +34,8 @@ public struct JobRunSummary: ClusterResult {
     /// When it finished.
     public var finishTime: Date? { document["finished_at"].date }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("job", "run") }
 }
 
@@ -63,11 +60,8 @@ public struct JobSummary: ClusterResult {
     /// The last 20 runs, newest first.
     public var runs: [JobRunSummary] { document["runs"].results() }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "runs") }
 }
 

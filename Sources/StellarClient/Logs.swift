@@ -178,11 +178,8 @@ public struct LogLine: ClusterResult {
     /// When the process that printed the line started, if that is known.
     public var processStartTime: Date? { document["started_at"].date }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "stream", "text") }
 }
 
@@ -201,11 +198,8 @@ public struct ClusterEvent: ClusterResult {
     /// The rest of a sentence that starts with the subject.
     public var text: String { document["text"].text }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("time", "text") }
 }
 

@@ -13,11 +13,8 @@ public struct SecretSummary: ClusterResult {
     /// The services that use it.
     public var services: [String] { document["services"].strings }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "services") }
 }
 

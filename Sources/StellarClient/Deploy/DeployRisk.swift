@@ -61,18 +61,13 @@ extension DeployRisk {
     static func all(replacing old: App, with spec: AppSpec, volumes: [VolumeID]) -> [Self] {
         var new = spec.app
         new.services += old.services.filter { spec.inactiveServices.contains($0.name) }
-        var risks: [Self] = []
-        let lost = lostRoutes(of: old, in: new)
-        if !lost.isEmpty {
-            risks.append(
-                Self(
-                    kind: .removedHost,
-                    subject: new.name,
-                    message: "\(new.name) would no longer be served at \(lost.joined(separator: ", "))"
-                )
-            )
-        }
-        return risks + removals(from: old, in: new, volumes: volumes)
+        let lost = lostRoutes(of: old, in: new).joined(separator: ", ")
+        let risk = Self(
+            kind: .removedHost,
+            subject: new.name,
+            message: "\(new.name) would no longer be served at \(lost)"
+        )
+        return (lost.isEmpty ? [] : [risk]) + removals(from: old, in: new, volumes: volumes)
     }
 
     /// The servers that usually trust whoever can reach them, by their default ports.

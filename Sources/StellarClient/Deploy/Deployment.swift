@@ -532,7 +532,7 @@ private final class EventQueue: Sendable {
 }
 
 extension ComposeProject {
-    /// What loading has to say about the project, each with a text that identifies it even if lines move.
+    /// The warnings and notes from loading, each with an identity that does not change if lines move.
     package var advice: [(text: String, identity: String)] {
         let messages = Dictionary(grouping: document.diagnostics, by: \.severity)
         // A warning without a key is about this machine's files or variables, and not about the project.

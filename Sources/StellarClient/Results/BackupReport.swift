@@ -35,11 +35,8 @@ public struct BackupReport: ClusterResult {
     /// Messages about data that is not backed up, and about the last failure.
     public var warnings: [String] { document["warnings"].strings }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("items", "state") }
 }
 
@@ -70,11 +67,8 @@ public struct BackupSummary: ClusterResult {
         /// Its size before compression and deduplication.
         public var sizeBytes: UInt64 { document["size"].bytes ?? 0 }
 
-        /// The result as JSON.
         public let document: ResultDocument
-        /// Creates a result from its JSON.
         public init(document: ResultDocument) { self.document = document }
-        /// Whether a document is of this type.
         public static func accepts(_ document: ResultDocument) -> Bool { document.has("kind", "name") }
     }
 
@@ -95,10 +89,7 @@ public struct BackupSummary: ClusterResult {
     /// The data that was left out on purpose, with the reason.
     public var omitted: [String] { document["omitted"].strings }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("id", "time", "status") }
 }

@@ -14,7 +14,6 @@ extension DeployPlan: ClusterResult {
         )
     }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         self.init(
             isEmpty: document["empty"].isTrue,
@@ -27,17 +26,14 @@ extension DeployPlan: ClusterResult {
         migrationRisk = document["migration_risk"].string
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("empty", "steps") }
 }
 
 extension DeployPlan.Step: ClusterResult {
-    /// The result as JSON.
     public var document: ResultDocument {
         ResultDocument(JSONNode(object: ["name": name, "node": node, "action": action.rawValue, "note": note]))
     }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         self.init(
             name: document["name"].text,
@@ -47,17 +43,14 @@ extension DeployPlan.Step: ClusterResult {
         )
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "action") }
 }
 
 extension DeployPlan.Change: ClusterResult {
-    /// The result as JSON.
     public var document: ResultDocument {
         ResultDocument(JSONNode(object: ["name": name, "field": field, "old_value": oldValue, "new_value": newValue]))
     }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         self.init(
             name: document["name"].text,
@@ -67,17 +60,14 @@ extension DeployPlan.Change: ClusterResult {
         )
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name") }
 }
 
 extension DeployRisk: ClusterResult {
-    /// The result as JSON.
     public var document: ResultDocument {
         ResultDocument(JSONNode(object: ["kind": kind.rawValue, "name": subject, "message": message]))
     }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         self.init(
             kind: document["kind"].word() ?? .downtime,
@@ -86,12 +76,10 @@ extension DeployRisk: ClusterResult {
         )
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { Kind(rawValue: document["kind"].text) != nil }
 }
 
 extension PushResult: ClusterResult {
-    /// The result as JSON.
     public var document: ResultDocument {
         ResultDocument(
             JSONNode(object: [
@@ -101,7 +89,6 @@ extension PushResult: ClusterResult {
         )
     }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         self.init(
             name: document["name"].text,
@@ -113,15 +100,12 @@ extension PushResult: ClusterResult {
         )
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "transferred") }
 }
 
 extension DeployResult: ClusterResult {
-    /// The result as JSON.
     public var document: ResultDocument { ResultDocument(ApplicationResult(self, error: nil)) }
 
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) {
         let urls = document["urls"].elements.map {
             ServiceURL(service: $0["service"].text, url: $0["url"].text, status: $0["status"].int?.unlessZero)
@@ -156,7 +140,6 @@ extension DeployError: ClusterResult {
         )
     }
 
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool {
         Outcome(rawValue: document["outcome"].text) != nil
     }

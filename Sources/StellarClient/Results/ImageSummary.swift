@@ -13,10 +13,7 @@ public struct ImageSummary: ClusterResult {
     /// The apps that run it, are deploying it, or have it in their history.
     public var apps: [String] { document["apps"].strings }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "nodes", "apps") }
 }

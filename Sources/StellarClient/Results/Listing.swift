@@ -19,11 +19,8 @@ public struct Listing<Item: ClusterResult>: ClusterResult {
         }
     }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool {
         document.has("items", "missing_nodes") && document["items"].elements.allSatisfy(Item.accepts)
     }
@@ -38,11 +35,8 @@ public struct MissingNode: ClusterResult, CustomStringConvertible {
     /// The name and the reason, as a message.
     public var description: String { "results from \(name) are missing: \(reason)" }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name") }
 }
 
@@ -59,11 +53,8 @@ public struct PartialResultError: ClusterResult, LocalizedError, CustomStringCon
 
     package init(_ nodes: [MissingNode]) { self.init(json: JSONNode(object: ["missing_nodes": nodes.map(\.document)])) }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("missing_nodes") }
 }
 

@@ -25,11 +25,8 @@ public struct NodeSummary: ClusterResult {
         return NodeCapacity(platform: capacity["platform"].text, cpuMillis: cpuMillis, memory: memory)
     }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("node") }
 }
 
@@ -46,10 +43,7 @@ public struct HealthReport: ClusterResult {
     /// The nodes that sent no report, other than those that have left.
     public var missingNodes: [MissingNode] { document["missing_nodes"].results() }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("healthy", "nodes") }
 }

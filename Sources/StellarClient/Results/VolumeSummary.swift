@@ -49,11 +49,8 @@ public struct VolumeSummary: ClusterResult {
     /// When that backup started.
     public var lastBackupTime: Date? { document["last_backup"]["time"].date }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "role") }
 }
 
@@ -76,10 +73,7 @@ public struct TrashedVolume: ClusterResult {
     /// The disk space in use; nil if it has not been measured.
     public var sizeBytes: UInt64? { document["size"].bytes }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name", "item") }
 }

@@ -86,11 +86,8 @@ public struct SiteResult: ClusterResult {
         await progress(.finished(self))
     }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("site", "outcome") }
 }
 
@@ -122,10 +119,7 @@ public struct SitesResult: ClusterResult {
         self.init(json: JSONNode(object: ["deploy": deploy, "outcome": outcome.rawValue, "sites": rows]))
     }
 
-    /// The result as JSON.
     public let document: ResultDocument
-    /// Creates a result from its JSON.
     public init(document: ResultDocument) { self.document = document }
-    /// Whether a document is of this type.
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("deploy", "sites") }
 }
