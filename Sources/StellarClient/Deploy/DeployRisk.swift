@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 
 /// Something that a change would do, and that the user may not intend.
 public struct DeployRisk: Sendable, Hashable {
@@ -61,18 +61,13 @@ extension DeployRisk {
     static func all(replacing old: App, with spec: AppSpec, volumes: [VolumeID]) -> [Self] {
         var new = spec.app
         new.services += old.services.filter { spec.inactiveServices.contains($0.name) }
-        var risks: [Self] = []
-        let lost = lostRoutes(of: old, in: new)
-        if !lost.isEmpty {
-            risks.append(
-                Self(
-                    kind: .removedHost,
-                    subject: new.name,
-                    message: "\(new.name) would no longer be served at \(lost.joined(separator: ", "))"
-                )
-            )
-        }
-        return risks + removals(from: old, in: new, volumes: volumes)
+        let lost = lostRoutes(of: old, in: new).joined(separator: ", ")
+        let risk = Self(
+            kind: .removedHost,
+            subject: new.name,
+            message: "\(new.name) would no longer be served at \(lost)"
+        )
+        return (lost.isEmpty ? [] : [risk]) + removals(from: old, in: new, volumes: volumes)
     }
 
     /// The servers that usually trust whoever can reach them, by their default ports.
@@ -184,7 +179,7 @@ extension PublishedPort.Place {
 
 extension App {
     /// Says what happens to the services and steps that rely on a global service with a volume on each node.
-    var warningsAboutGlobalData: [String] {
+    package var warningsAboutGlobalData: [String] {
         services.filter { $0.isGlobal && $0.volumes.contains { !$0.readOnly } }.compactMap { global in
             let users = services.filter { $0.dependsOn[global.name] != nil }
             let steps = ([global] + users).filter { !$0.preStart.isEmpty || $0.job != nil }.map(\.name)

@@ -37,6 +37,11 @@ package struct ComposeLoader {
         context.reportUnsetVariables()
         project.sources = context.sources
         project.diagnostics = context.diagnostics
+        for (index, diagnostic) in project.diagnostics.enumerated() where diagnostic.isAboutUnsetVariable {
+            guard site == nil, project.sites?.names().isEmpty == false else { break }
+            project.diagnostics[index].message +=
+                ". To use the variables of the project's sites, add --sites or --site NAME"
+        }
         return project
     }
 
@@ -59,15 +64,12 @@ package struct ComposeLoader {
         let directory = directory(of: found.paths)
         let name = name(files: parsed, directory: directory, variables: variables, context: context)
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
-            return ProjectOutline(problem: ComposeError(diagnostics: [context.sources.locate(error)]))
+            return ProjectOutline(problem: ComposeError([context.sources.locate(error)]))
         }
         let sites = SiteFiles(in: directory, environment: projectEnvironment, files: files)
         // Otherwise a command for the site `staging` would act on that environment.
-        if let site, projectName == nil, !found.paths.isEmpty, !sites.names.contains(site) {
-            let file = context.displayName(of: sites.path(of: site))
-            return ProjectOutline(
-                problem: ComposeError("this project has no site \(quoted(site)): \(file) does not exist")
-            )
+        if let site, projectName == nil, !found.paths.isEmpty {
+            do { _ = try sites.select([site]) } catch { return ProjectOutline(problem: error) }
         }
         let model = ModelReader(
             context: context,
@@ -76,12 +78,12 @@ package struct ComposeLoader {
             variables: found.variables
         )
         .model(of: parsed)
-        func keys(of section: String) -> [String] { model[key: section]?.objectMembers?.map(\.name) ?? [] }
         return ProjectOutline(
             app: Name.app(forProject: withSite(name)),
             composeName: withSite(name),
-            services: Normalizer.serviceSections.flatMap(keys),
-            volumes: keys(of: "volumes"),
+            nameWithoutSite: name,
+            services: model.serviceEntries.map(\.name),
+            volumes: model["volumes"]?.objectMembers?.map(\.name) ?? [],
             sites: sites
         )
     }
@@ -226,6 +228,7 @@ package struct ComposeLoader {
             variables: nameVariables(of: found),
             context: context
         )
+        project.baseName = projectEnvironment?.base(of: project.name) ?? project.name
         if let site {
             guard check(site, of: project, context: context) else { return project }
             project.site = site
