@@ -136,6 +136,15 @@ struct BackupCatalogTests {
         #expect(catalog.expired(for: 1, now: night + 999 * day) == ([], []))
     }
 
+    @Test func aBackupInALaterFormatIsListedButNotDeleted() {
+        var newer = snapshots(on: 0)
+        newer[0].tags = newer[0].tags.map { $0.hasPrefix("format=") ? "format=2" : $0 }
+        let catalog = BackupCatalog(newer + snapshots(on: 1))
+        #expect(catalog.backups.map(\.isTooNew) == [true, false])
+        let expired = catalog.expired(for: 1, now: night + 999 * day, retention: .init(counts: ["last": 1]))
+        #expect(expired == ([], []))
+    }
+
     @Test func anInterruptedBackupDoesNotCount() {
         let catalog = BackupCatalog([snapshots(on: 0)[1]])
         #expect(catalog.backups.isEmpty && catalog.expired(for: 1, now: night + day).parts.isEmpty)

@@ -46,10 +46,15 @@ struct BackupCatalog: Sendable {
         var scope: String?
         /// The app or volume whose restore this backup preceded. Its data may be damaged, so only its id selects it.
         var beforeRestore: String?
+        /// See ``BackupCatalog/format``.
+        var format = BackupCatalog.format
+
+        /// Whether a later version made it. It is listed, but neither read nor deleted.
+        var isTooNew: Bool { format > BackupCatalog.format }
     }
 
     /// The format of the backups that this version makes. The manifests of versions before 0.6 state none.
-    fileprivate static let format = 1
+    static let format: Int64 = 1
 
     private static let day: Int64 = 86_400
 
@@ -170,6 +175,7 @@ struct BackupCatalog: Sendable {
         let duplicates = duplicates()
         let own = backups.filter {
             $0.series <= series && !duplicates.contains($0.series) && !isAbandoned($0) && !isAmbiguous($0)
+                && !$0.isTooNew
         }
         let kept = retention.kept(of: own, now: now, needed: needed)
         let dropped = Set(own.map(\.id)).subtracting(kept)
@@ -208,6 +214,7 @@ extension BackupCatalog.Backup {
             sequence: number("sequence") ?? 0,
             author: snapshot.values(of: "author").first
         )
+        format = number("format") ?? .max
         mark = snapshot.values(of: "mark").first.flatMap { DiskMark($0) }
         address = snapshot.values(of: "address").first.flatMap { $0.isPlainHost ? $0 : nil }
         readContents(from: snapshot)
@@ -221,7 +228,7 @@ extension BackupCatalog.Backup {
     var tags: [String] {
         let basics = [
             BackupCatalog.tag(of: id), "time=\(time)", "series=\(series)", "size=\(size)",
-            "format=\(BackupCatalog.format)", "sequence=\(sequence)", isComplete ? "complete" : "partial",
+            "format=\(format)", "sequence=\(sequence)", isComplete ? "complete" : "partial",
         ]
         let details: [String] = authorTags + contentTags
         return basics + details + apps.sorted().map { "app=\($0)" } + parts.sorted().map { "part=\($0)" }
@@ -284,6 +291,7 @@ extension BackupRepository {
             .failedPrecondition,
             "cannot read backup \(backup.id); use the Stellar version that made it, or a later one"
         )
+        guard !backup.isTooNew else { throw invalid }
         var json = Data()
         try await read(file: Self.manifestName, of: backup.manifest) { bytes in
             bytes.withUnsafeReadableBytes { json.append(contentsOf: $0) }
