@@ -86,7 +86,7 @@ extension BackupCatalog.Backup {
                 $0.name < $1.name
             }
         }
-        return parts(volumes, kind: "volume") + parts(dumps, kind: "dump") + parts(hostPaths, kind: "host path")
+        return parts(volumes, kind: "volume") + parts(dumps, kind: "dump") + parts(hostPaths, kind: "host_path")
     }
 
     var info: BackupInfo {

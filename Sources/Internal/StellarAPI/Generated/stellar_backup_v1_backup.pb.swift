@@ -309,7 +309,7 @@ public nonisolated struct BackupPart: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// "volume", "dump" or "host path".
+  /// "volume", "dump" or "host_path".
   public var kind: String = String()
 
   /// The volume, the replica that made the dump, or NODE:/PATH.

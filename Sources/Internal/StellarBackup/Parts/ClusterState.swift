@@ -17,6 +17,13 @@ struct ClusterState: Sendable, Codable {
         var origin: String
     }
 
+    private enum CodingKeys: String, CodingKey {
+        case cluster, nodes
+        case stored = "records"
+        case authorityFile = "authority"
+        case keys = "gossipKeys"
+    }
+
     private var stored: [Entry]
     /// The cluster's id; nil in simulations.
     private(set) var cluster: String?
@@ -52,9 +59,6 @@ struct ClusterState: Sendable, Codable {
 
     /// The live records, with the stamps that ``AppRecords`` needs to merge them.
     var entries: [StoreEntry] { stored.map(Self.decoded) }
-
-    /// The live records.
-    var records: [StoreChange] { entries.map { StoreChange($0.key, $0.value) } }
 
     var authority: CertificateAuthority? { authorityFile.flatMap(CertificateAuthority.init(file:)) }
 

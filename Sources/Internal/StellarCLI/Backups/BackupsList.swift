@@ -103,7 +103,7 @@ struct BackupsList: Verb {
             for (part, backup) in history.suffix(name == nil ? 1 : history.count) {
                 table.add(
                     part.name,
-                    part.kind,
+                    part.kind.replacing("_", with: " "),
                     HumanSize.format(part.size),
                     backup.id,
                     backup.time.age(now: Int64(time(nil)))
