@@ -25,11 +25,10 @@ package enum JoinCheck {
         }
         if !usesWireGuard, IPv4Address(source) != nil, !hello.addresses.isEmpty, !hello.addresses.contains(source) {
             return """
-                this node connects through NAT (as \(source)), so other nodes cannot call it; run 'sctl network \
-                encrypt', and start this node with --overlay wireguard ("Overlay" in its configuration file). \
-                If its ports are forwarded, use \
-                --advertise-addr \(source) instead. If it shares a private network with the cluster, use a private \
-                address for --peer.
+                this node connects through NAT (as \(source)), so other nodes cannot call it; run \
+                \(Remedy("cluster", "encrypt")), and start this node with --overlay wireguard ("Overlay" in its \
+                configuration file). If its ports are forwarded, use --advertise-addr \(source) instead. If it shares \
+                a private network with the cluster, use a private address for --peer.
                 """
         }
         // Also without WireGuard, because the cluster can switch to it later.
