@@ -28,8 +28,8 @@ struct BackupCatalogTests {
             sequence: sequence
         )
         return [
-            .init(id: "m\(id)", time: time, paths: [], tags: backup.tags),
-            .init(id: "p\(id)", time: time, paths: [], tags: [BackupCatalog.tag(of: id)]),
+            .init(id: "m\(id)", time: time, tags: backup.tags),
+            .init(id: "p\(id)", time: time, tags: [BackupCatalog.tag(of: id)]),
         ]
     }
 
@@ -47,7 +47,7 @@ struct BackupCatalogTests {
     }
 
     @Test func aYearOfFailuresKeepsTheLastGoodData() throws {
-        var stored = [ResticRepository.Snapshot(id: "foreign", time: 0, paths: [], tags: [])]
+        var stored = [ResticRepository.Snapshot(id: "foreign", time: 0, tags: [])]
         for number in Int64(0)..<800 {
             stored += snapshots(on: number, apps: number < 400 ? ["a", "b"] : number == 400 ? ["b"] : ["a"])
             let (manifests, parts) = BackupCatalog(stored).expired(for: 1, now: night + number * day)

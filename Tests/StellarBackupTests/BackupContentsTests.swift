@@ -33,7 +33,6 @@ struct BackupContentsTests {
                 return RepositorySnapshot(
                     id: "\(backup.id)-\(backup.edition)",
                     time: backup.time,
-                    paths: [],
                     tags: tags
                 )
             }
@@ -57,7 +56,7 @@ struct BackupContentsTests {
         saved.omitted = Array(repeating: String(repeating: "<", count: 4000), count: 200)
         #expect(saved.tags.joined().utf8.count < 9000 && saved.tags.contains("omitted=187 more"))
         func isCrowded(by count: Int, tags: [String]) -> Bool {
-            let snapshot = RepositorySnapshot(id: "1", time: 0, paths: [], tags: tags)
+            let snapshot = RepositorySnapshot(id: "1", time: 0, tags: tags)
             return BackupCatalog(Array(repeating: snapshot, count: count)).isCrowded
         }
         #expect(!isCrowded(by: 20_000, tags: []) && isCrowded(by: 40_000, tags: []))

@@ -26,7 +26,7 @@ struct RetirementTests {
 
     private func catalog(_ backups: [[String]], _ records: Retirement...) -> BackupCatalog {
         let tags = backups + [records.map(\.tag)]
-        return BackupCatalog(tags.enumerated().map { RepositorySnapshot(id: "s\($0)", time: 0, paths: [], tags: $1) })
+        return BackupCatalog(tags.enumerated().map { RepositorySnapshot(id: "s\($0)", time: 0, tags: $1) })
     }
 
     /// This exceeds its time limit if the records are searched once for each pair of backups.

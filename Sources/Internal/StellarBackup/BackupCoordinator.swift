@@ -151,7 +151,9 @@ package final class BackupCoordinator: Sendable {
         by requester: Requester,
         report: @escaping BackupReporter
     ) async throws {
-        try await restoring(request, report: report) {
+        let target = request.newName.nonEmpty ?? request.name
+        let app = (VolumeID(target) ?? VolumeID(request.name))?.app ?? target
+        try await working(.restore, on: app, report: report) {
             let plan = lastPlan.withLock { $0.take() }
             let isPlanned = plan.map { $0.name == request.name && $0.chosen.backup.id == request.at && now < $0.expiry }
             let session = try context.session(at: context.settings().location, for: requester, report: report)
@@ -276,19 +278,15 @@ package final class BackupCoordinator: Sendable {
             // A cluster restore must know this before the next backup makes it choose wrongly.
             try await session.record(catalog.retirements.filter { $0.subject == .fork(series: series) })
         }
-        guard !catalog.isDuplicate(series) else {
-            let problem = "another cluster backs up to \(session.repository.location.url)"
-            throw StellarError(
-                .failedPrecondition,
-                "\(problem); choose another location with: \(Remedy("backups", "setup", "URL"))"
-            )
+        func unusable(_ problem: String) -> StellarError {
+            let advice = "choose another location with: \(Remedy("backups", "setup", "URL"))"
+            return StellarError(.failedPrecondition, "\(problem); \(advice)")
+        }
+        if catalog.isDuplicate(series) {
+            throw unusable("another cluster backs up to \(session.repository.location.url)")
         }
         guard catalog.nextSequence < .max else {
-            let problem = "the backup location has a forged record, so new backups could not be put in order"
-            throw StellarError(
-                .failedPrecondition,
-                "\(problem); choose another location with: \(Remedy("backups", "setup", "URL"))"
-            )
+            throw unusable("the backup location has a forged record, so new backups could not be put in order")
         }
         // Anyone who can deploy can ask for any number of these.
         if isForOneApp, catalog.isCrowded {
@@ -364,17 +362,7 @@ package final class BackupCoordinator: Sendable {
         try? await context.publish([Tables.backupOutcomes.put(outcome, at: kind.rawValue)])
     }
 
-    // MARK: Taking turns
-
-    private func restoring<Result>(
-        _ request: BackupRestoreRequest,
-        report: BackupReporter,
-        _ body: () async throws -> Result
-    ) async throws -> Result {
-        let target = request.newName.nonEmpty ?? request.name
-        let app = (VolumeID(target) ?? VolumeID(request.name))?.app ?? target
-        return try await working(.restore, on: app, report: report, body)
-    }
+    // MARK: Locking
 
     private func working<Result>(
         _ work: AppWork,
@@ -395,17 +383,12 @@ package final class BackupCoordinator: Sendable {
         }
     }
 
-    private func exclusively<Result>(_ report: BackupReporter, _ body: () async throws -> Result) async throws -> Result
-    {
-        if lock.isHeld(.only) { report(.with { $0.step = "Waiting for another backup or restore to end" }) }
-        return try await lock.withLock(.only, body)
-    }
-
     private func interruptibly(
         _ report: BackupReporter = { _ in },
         _ body: @escaping @Sendable () async throws -> Void
     ) async throws {
-        try await exclusively(report) {
+        if lock.isHeld(.only) { report(.with { $0.step = "Waiting for another backup or restore to end" }) }
+        try await lock.withLock(.only) {
             // Only child tasks stay on the simulator's executor, so this cannot cancel a `Task` of its own.
             let (interruption, signal) = AsyncStream<Void>.makeStream()
             interruptible.withLock { $0 = signal }

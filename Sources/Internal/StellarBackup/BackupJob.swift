@@ -4,7 +4,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// A share of a backup that has its own time limit.
+/// A part of a backup that has its own time limit.
 enum BackupJob: Sendable {
     /// Has the app as the manifest has it, or nil if it was removed.
     case app(String, DesiredApp?, BackupPlan)

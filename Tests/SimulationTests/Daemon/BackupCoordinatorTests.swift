@@ -31,7 +31,7 @@ import Testing
     @Test func aRecordWithTheHighestSequenceNumberFailsTheBackup() async throws {
         let outcome = try await afterFirstBackup { cluster in
             let forged = Retirement(.node(key: "ff"), sequence: .max, time: 0)
-            cluster.storage?.snapshots.append(RepositorySnapshot(id: "forged", time: 0, paths: [], tags: [forged.tag]))
+            cluster.storage?.snapshots.append(RepositorySnapshot(id: "forged", time: 0, tags: [forged.tag]))
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
                 try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in }
             }

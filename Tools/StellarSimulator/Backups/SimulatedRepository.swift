@@ -61,7 +61,7 @@ struct SimulatedRepository: BackupRepository {
         storage.lastID += 1
         let id = String(storage.lastID, radix: 16)
         storage.files[id] = bytes
-        storage.snapshots.append(RepositorySnapshot(id: id, time: clock.unixSeconds, paths: ["/\(name)"], tags: tags))
+        storage.snapshots.append(RepositorySnapshot(id: id, time: clock.unixSeconds, tags: tags))
         // The snapshot can exist although its writer gets an error.
         try await request()
         return SnapshotSummary(snapshot: id, size: UInt64(bytes.count))

@@ -101,12 +101,11 @@ struct LocalBackupDisk: BackupDisk {
         in session: BackupSession
     ) async throws {
         let directory = try await scratch("files", token: token)
-        let names = volumes.keys.sorted().map(\.description).joined(separator: ", ")
         try await session.repository.restore(
             snapshot,
             into: directory,
             size: RestoreData.sum(volumes.values.map(\.size)),
-            progress: session.step("Downloading volume \(names)")
+            progress: session.step("Downloading volume \(volumes.keys.sorted().names)")
         )
         try await blocking(evenIfCancelled: true) {
             for (id, saved) in volumes {

@@ -50,13 +50,11 @@ package struct RepositorySnapshot: Sendable, Hashable {
     package var id: String
     /// In seconds since 1970.
     var time: Int64
-    var paths: [String]
     var tags: [String]
 
-    package init(id: String, time: Int64, paths: [String], tags: [String]) {
+    package init(id: String, time: Int64, tags: [String]) {
         self.id = id
         self.time = time
-        self.paths = paths
         self.tags = tags
     }
 }
@@ -65,9 +63,9 @@ package struct RepositorySnapshot: Sendable, Hashable {
 package struct SnapshotSummary: Sendable {
     /// The id, or with old versions of restic its first 8 digits.
     package var snapshot: String
-    /// The size of the content, and the bytes that were new to the repository.
-    package var size, added: UInt64
-    var filesNew, filesChanged, filesUnmodified: Int
+    /// The size of the content, in bytes.
+    package var size: UInt64
+    var filesNew, filesUnmodified: Int
     /// Why some files could not be read (exit status 3); nil if all were.
     var unreadable: String?
 }
@@ -75,6 +73,6 @@ package struct SnapshotSummary: Sendable {
 extension SnapshotSummary {
     /// A snapshot of one new file.
     package init(snapshot: String, size: UInt64) {
-        self.init(snapshot: snapshot, size: size, added: size, filesNew: 1, filesChanged: 0, filesUnmodified: 0)
+        self.init(snapshot: snapshot, size: size, filesNew: 1, filesUnmodified: 0)
     }
 }

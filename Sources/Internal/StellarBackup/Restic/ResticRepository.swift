@@ -12,9 +12,11 @@ struct ResticRepository: BackupRepository {
     /// The fields that Stellar uses in restic's JSON output.
     private struct Message: Decodable, Equatable {
         var messageType, id, time, snapshotId: String?
-        var paths, tags: [String]?
-        var bytesDone, totalBytes, totalBytesProcessed, dataAdded: UInt64?
-        var filesDone, totalFiles, filesNew, filesChanged, filesUnmodified: Int?
+        var tags: [String]?
+        var bytesDone, totalBytes, totalBytesProcessed: UInt64?
+        /// A change in these counts as progress, even if the files are empty.
+        var filesDone, totalFiles: Int?
+        var filesNew, filesUnmodified: Int?
     }
 
     /// The host of all snapshots, so that a volume's history continues when it moves.
@@ -82,7 +84,7 @@ struct ResticRepository: BackupRepository {
         let snapshots: [Snapshot] = try (Self.decode([Message]?.self, from: output) ?? []).map { message in
             let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(message.time ?? "")\"")
             guard let id = message.id, let time else { throw Self.unexpectedOutput }
-            return Snapshot(id: id, time: time.seconds, paths: message.paths ?? [], tags: message.tags ?? [])
+            return Snapshot(id: id, time: time.seconds, tags: message.tags ?? [])
         }
         return (snapshots, end.monitor.hasIgnoredErrors)
     }
@@ -241,9 +243,7 @@ struct ResticRepository: BackupRepository {
         return Summary(
             snapshot: snapshot,
             size: summary.totalBytesProcessed ?? 0,
-            added: summary.dataAdded ?? 0,
             filesNew: summary.filesNew ?? 0,
-            filesChanged: summary.filesChanged ?? 0,
             filesUnmodified: summary.filesUnmodified ?? 0,
             unreadable: end.status == 3 ? end.monitor.detail : nil
         )

@@ -10,7 +10,7 @@ import Synchronization
 ///
 /// Secrets are in its environment, which no symbolic link can reach because the sandbox has no `/proc`.
 struct StorageClient: Sendable {
-    typealias Sink = @Sendable (ByteBuffer) async throws -> Void
+    typealias Sink = BackupRepository.Sink
 
     /// An SFTP connection. ssh runs outside the sandbox, so the program needs neither the key nor the network.
     struct SFTP: Sendable {
@@ -20,12 +20,6 @@ struct StorageClient: Sendable {
         var server: StorageURL.Server
         var user, key, hostKeys: String
 
-        init(server: StorageURL.Server, user: String, key: String, hostKeys: String) {
-            self.server = server
-            self.user = user
-            self.key = key
-            self.hostKeys = hostKeys
-        }
     }
 
     /// A mount whose inode is checked inside the sandbox, because bubblewrap follows symbolic links. Only its newer versions can
@@ -55,8 +49,6 @@ struct StorageClient: Sendable {
     /// Reports on a running program.
     final class Meter: Sendable {
         fileprivate let launcher = Atomic<Int32>(0)
-
-        init() {}
 
         /// The bytes that the program has read and written; nil if that is unknown.
         var transferred: (read: UInt64, written: UInt64)? {
@@ -95,11 +87,6 @@ struct StorageClient: Sendable {
     var isBackground = false
     /// A program normally has the process id 2. With this, no process or thread has that id.
     var leavesUsualIDFree = false
-
-    init(program: String, arguments: [String]) {
-        self.program = program
-        self.arguments = arguments
-    }
 
     /// Runs the program, and returns its exit status. If a function throws, the program is killed without seeing the end
     /// of its input.
@@ -256,8 +243,6 @@ struct OutputLines: Sendable {
     static let maximumLength = 16 << 10
 
     private var line: [UInt8] = []
-
-    init() {}
 
     /// Returns the lines that `bytes` completes.
     mutating func add(_ bytes: ByteBuffer) -> [String] {

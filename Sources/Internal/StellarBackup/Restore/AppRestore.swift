@@ -52,8 +52,8 @@ struct AppRestore: Sendable {
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
     var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
-    var isVolumeCopy: Bool { if case .volumeCopy = kind { true } else { false } }
-    var isCopy: Bool { if case .appCopy = kind { true } else { isVolumeCopy } }
+    var isVolumeCopy: Bool { kind == .volumeCopy }
+    var isCopy: Bool { kind == .appCopy || isVolumeCopy }
     /// Whether this returns to a time when the app was not deployed.
     var removesApp: Bool { current != nil && saved != nil && saved?.desired == nil }
 

@@ -142,7 +142,7 @@ struct AppSource: Sendable {
     /// Explains the missing volumes; nil if there are none.
     var loss: String? {
         guard case let missing = missingVolumes, !missing.isEmpty else { return nil }
-        let problem = "the backups lack the data of \(missing.sorted().map(\.description).joined(separator: ", "))"
+        let problem = "the backups lack the data of \(missing.sorted().names)"
         guard case let stopped = stoppedServices.map({ "\(app).\($0)" }), !stopped.isEmpty else { return problem }
         return
             "\(problem), so these services stay stopped: \(stopped.joined(separator: ", ")). To run them without that "

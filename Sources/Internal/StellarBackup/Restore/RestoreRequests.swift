@@ -291,8 +291,14 @@ extension BackupSession {
             intact: Set(intact.map(\.volume)),
             isRehearsal: apps.context.store.isRehearsal
         )
-        var restore = AppRestore(kind: kind, session: self, plan: plan, source: app, current: current)
-        restore.manifest = manifest
+        var restore = AppRestore(
+            kind: kind,
+            session: self,
+            plan: plan,
+            source: app,
+            current: current,
+            manifest: manifest
+        )
         if saved.desired != nil || current == nil { restore.saved = saved }
         return restore
     }
@@ -324,15 +330,15 @@ extension BackupSession {
                     + (target == volume ? "" : " --as NAME")
             )
         }
-        var restore = AppRestore(
-            kind: target == volume ? .inPlace : .volumeCopy,
+        let kind: AppRestore.Kind = target == volume ? .inPlace : .volumeCopy
+        return AppRestore(
+            kind: kind,
             session: self,
             plan: plan,
             source: "\(volume)",
-            current: current
+            current: current,
+            manifest: manifest
         )
-        restore.manifest = manifest
-        return restore
     }
 
     /// Restores the backup that preceded the restore of a volume. The app keeps its settings and secrets.
@@ -348,9 +354,14 @@ extension BackupSession {
         for volume in manifest.volumes where volume.status.volume.app == app {
             try plan.add(volume, as: volume.status.volume, in: current)
         }
-        var restore = AppRestore(kind: .inPlace, session: self, plan: plan, source: source, current: current)
-        restore.manifest = manifest
-        return restore
+        return AppRestore(
+            kind: .inPlace,
+            session: self,
+            plan: plan,
+            source: source,
+            current: current,
+            manifest: manifest
+        )
     }
 
     /// Plans to restart the app as it is deployed.
