@@ -247,10 +247,9 @@ struct ClusterKeysTests {
         try await FakeClusterNode.with(["a", "b"], keys: rings) { nodes in
             let a = try #require(nodes["a"])
             let added = try await a.changeKey(Self.request(.add, Self.new))
-            #expect(added.fingerprint == Self.new.fingerprint)
-            #expect(added.nodes.map(\.node) == ["a", "b"] && added.nodes.allSatisfy(\.error.isEmpty))
+            #expect(added.map(\.node) == ["a", "b"] && added.allSatisfy(\.error.isEmpty))
             _ = try await nodes["b"]?.changeKey(Self.request(.use, Self.new, byFingerprint: true))
-            let between = await a.cluster.keys().rings.map { $0.keys.map(\.fingerprint) }
+            let between = await a.cluster.keyrings(of: a.cluster.nodes()).map(\.fingerprints)
             #expect(between == Array(repeating: [Self.new.fingerprint, Self.old.fingerprint], count: 2))
             _ = try await a.changeKey(Self.request(.remove, Self.old))
             for node in nodes.values {
@@ -273,9 +272,9 @@ struct ClusterKeysTests {
         ]
         try await FakeClusterNode.with(["a"], keys: ["a": Keyring(Self.old)], others: others) { nodes in
             let response = try #require(try await nodes["a"]?.changeKey(Self.request(.add, Self.new)))
-            #expect(response.nodes.map(\.node) == ["a", "gone", "dead"])
-            #expect(response.nodes[1].error.contains(nowhere))
-            #expect(response.nodes[2].error.contains("node is down"))
+            #expect(response.map(\.node) == ["a", "gone", "dead"])
+            #expect(response[1].error.contains(nowhere))
+            #expect(response[2].error.contains("node is down"))
         }
     }
 
@@ -317,14 +316,11 @@ struct ClusterKeysTests {
 }
 
 extension FakeClusterNode {
-    fileprivate func changeKey(
-        _ request: PeerNodeChangeKeysRequest
-    ) async throws -> (fingerprint: String, nodes: [ClusterNodeOutcome]) {
+    fileprivate func changeKey(_ request: PeerNodeChangeKeysRequest) async throws -> [ClusterNodeOutcome] {
         do {
-            let result = try await cluster.changeKey(
-                GossipKeyChange(request.change, key: request.key, fingerprint: request.fingerprint)
+            return try await cluster.changeKey(GossipKeyChange(request), of: cluster.nodes()).map(
+                ClusterNodeOutcome.init
             )
-            return (result.fingerprint, result.outcomes.map(ClusterNodeOutcome.init))
         } catch {
             throw RPCError(of: error)
         }

@@ -77,9 +77,8 @@ struct PeerNodeServiceTests {
                     $0.fingerprint = new.fingerprint
                 }
             )
-            try await expectEqual(b.keys().map(\.fingerprint), [new.fingerprint, old.fingerprint])
-            try await expectEqual(b.keys().map(\.size), [32, 32])
-            try await expectEqual(a.keys().map(\.fingerprint), [old.fingerprint])
+            try await expectEqual(b.keys(), [new.fingerprint, old.fingerprint])
+            try await expectEqual(a.keys(), [old.fingerprint])
             let bad: [(PeerNodeChangeKeysRequest, RPCCode)] = [
                 (.init(), .invalidArgument), (.with { $0.change = .add }, .invalidArgument),
                 (

@@ -178,7 +178,7 @@ extension APIClient.Network {
 
 extension APIClient.PeerNode {
     package func images() async throws -> [RuntimeImage] { try await images(.init()).images }
-    package func keys() async throws -> [PeerNodeKeysResponse.Key] { try await keys(.init()).keys }
+    package func keys() async throws -> [String] { try await keys(.init()).fingerprints }
     package func roundTrips() async throws -> [ClusterRoundTrip] { try await roundTrips(.init()).roundTrips }
     package func storeStatus() async throws -> ClusterStoreStatus { try await storeStatus(.init()).store }
     package func quarantine() async throws -> [ClusterQuarantined] { try await quarantine(.init()).writes }

@@ -419,26 +419,10 @@ public nonisolated struct PeerNodeKeysResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The primary key is first.
-  public var keys: [PeerNodeKeysResponse.Key] = []
+  /// The first 8 bytes of each key's SHA-256 hash, in hexadecimal. The primary key is first.
+  public var fingerprints: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public nonisolated struct Key: Sendable {
-    // SwiftProtobuf.Message conformance is added in an extension below. See the
-    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-    // methods supported on all messages.
-
-    /// The first 8 bytes of the key's SHA-256 hash, in hexadecimal.
-    public var fingerprint: String = String()
-
-    /// 16, 24 or 32 bytes.
-    public var size: UInt32 = 0
-
-    public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-    public init() {}
-  }
 
   public init() {}
 }
@@ -1322,7 +1306,7 @@ nonisolated extension PeerNodeForgetRequest: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension PeerNodeKeysResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeKeysResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}keys\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}fingerprints\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1330,56 +1314,21 @@ nonisolated extension PeerNodeKeysResponse: SwiftProtobuf.Message, SwiftProtobuf
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.keys) }()
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.fingerprints) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.keys.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.keys, fieldNumber: 1)
+    if !self.fingerprints.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.fingerprints, fieldNumber: 1)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerNodeKeysResponse, rhs: PeerNodeKeysResponse) -> Bool {
-    if lhs.keys != rhs.keys {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension PeerNodeKeysResponse.Key: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = PeerNodeKeysResponse.protoMessageName + ".Key"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}fingerprint\0\u{1}size\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
-      case 2: try { try decoder.decodeSingularUInt32Field(value: &self.size) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.fingerprint.isEmpty {
-      try visitor.visitSingularStringField(value: self.fingerprint, fieldNumber: 1)
-    }
-    if self.size != 0 {
-      try visitor.visitSingularUInt32Field(value: self.size, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: PeerNodeKeysResponse.Key, rhs: PeerNodeKeysResponse.Key) -> Bool {
-    if lhs.fingerprint != rhs.fingerprint {return false}
-    if lhs.size != rhs.size {return false}
+    if lhs.fingerprints != rhs.fingerprints {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

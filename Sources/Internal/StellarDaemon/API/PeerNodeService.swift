@@ -97,16 +97,11 @@ struct PeerNodeService: Sendable {
             },
             .unary(StellarMethods.PeerNode.keys) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeKeysResponse()
-                response.keys = await cluster.keysHere().map { key in
-                    var message = PeerNodeKeysResponse.Key()
-                    (message.fingerprint, message.size) = (key.fingerprint, UInt32(key.size))
-                    return message
-                }
+                response.fingerprints = await cluster.keyring.keys.map(\.fingerprint)
                 return response
             },
             .unary(StellarMethods.PeerNode.changeKeys) { (request: PeerNodeChangeKeysRequest, _) in
-                let change = try GossipKeyChange(request.change, key: request.key, fingerprint: request.fingerprint)
-                _ = try await cluster.changeKeyHere(change)
+                try await cluster.keyring.apply(GossipKeyChange(request))
             },
             .unary(StellarMethods.PeerNode.roundTrips) { (_: Google_Protobuf_Empty, _) in
                 var response = PeerNodeRoundTripsResponse()

@@ -81,16 +81,15 @@ package struct GossipKeys: Sendable {
         let nodes = await cluster.nodes().filter { $0.id != removed }
         var random = RandomSource.system
         let new = GossipKey(using: &random)
-        for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }
+        for change in [KeyChange.add, .use] { try await cluster.changeKey(.init(change, new), of: nodes) }
         // Also remove keys that are left over from earlier rotations.
-        let held = await cluster.keys(of: nodes).rings.flatMap { $0.keys.map(\.fingerprint) }
+        let held = await cluster.keyrings(of: nodes).flatMap(\.fingerprints)
         let retired = Set(held).subtracting([new.fingerprint]).sorted()
-        for old in retired { _ = try await cluster.changeKey(.init(removing: old), of: nodes) }
+        for old in retired { try await cluster.changeKey(.init(removing: old), of: nodes) }
         try await records.setGossipKeyTime(WallClock.now(), retiring: retired)
         // A node that missed every step later replaces its keys by itself. A node that missed only the last step does
         // not.
-        let rings = await cluster.keys(of: nodes).rings
-        if let keeper = rings.first(where: { $0.keys.count > 1 }) {
+        if let keeper = await cluster.keyrings(of: nodes).first(where: { $0.fingerprints.count > 1 }) {
             throw StellarError(
                 .unavailable,
                 "\(keeper.node) still accepts an old gossip key; run: \(Remedy("cluster", "rotate", "--gossip-key"))"
@@ -132,8 +131,7 @@ package struct GossipKeys: Sendable {
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
             guard let first = keys.first, first != old.first else { continue }
-            // Equal times do not mean equal keys. The store can deliver the
-            // time to a node that missed the key.
+            // Equal times do not mean equal keys. The store can deliver the time to a node that missed the key.
             let retired = records.retiredGossipKeys
             let isOutdated =
                 old.first.map { retired.contains($0.fingerprint) } == true && !retired.contains(first.fingerprint)
@@ -141,7 +139,7 @@ package struct GossipKeys: Sendable {
             let steps =
                 keys.map { (KeyChange.add, $0) } + [(.use, first)]
                 + old.filter { !keys.contains($0) }.map { (.remove, $0) }
-            for (change, key) in steps { _ = try? await cluster.changeKeyHere(.init(change, key)) }
+            for (change, key) in steps { try? await cluster.keyring.apply(.init(change, key)) }
             logger.notice(
                 "fetched the gossip keys that changed while this node was disconnected",
                 metadata: ["peer": "\(peer.address)"]

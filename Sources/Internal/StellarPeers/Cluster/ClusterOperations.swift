@@ -97,12 +97,6 @@ package struct ClusterOperations: Sendable {
         if let failure = results.firstFailure() { throw StellarError(.unavailable, "\(failure)") }
     }
 
-    /// Whether gossip knew the node that was to be forgotten.
-    enum Forgetting: Sendable, Hashable {
-        case forgotten
-        case unknown
-    }
-
     package func forgetHere(_ name: String) async throws {
         guard name != own.id else {
             throw StellarError(
@@ -122,26 +116,27 @@ package struct ClusterOperations: Sendable {
         guard !name.isEmpty else { throw StellarError(.invalidArgument, "specify the node to forget") }
         let others = await nodes().filter { $0.id != name }
         // If the node is alive here, or is this one, no node forgets it.
-        let here = try await Self.forgetting { try await forgetHere(name) }
+        let here = try await Self.isKnown { try await forgetHere(name) }
         let shares = await everywhere(others) {
             here
         } there: { client in
-            try await Self.forgetting { try await client.forget(name) }
+            try await Self.isKnown { try await client.forget(name) }
         }
         // After all nodes restarted, only the store knows it.
-        guard try await release(name, isMember: shares.contains { $0.value == .forgotten }) else {
+        guard try await release(name, isMember: shares.contains { $0.value == true }) else {
             throw StellarError(.notFound, "node \(name) not found")
         }
         // A node that is down learns of this from the store when it comes back (``ForgottenNodes``).
         return shares.outcomes().filter { $0.state != .dead && $0.state != .withoutAPI }
     }
 
-    private static func forgetting(_ forget: () async throws -> Void) async throws -> Forgetting {
+    /// Runs `forget`, and returns whether gossip knew the node.
+    private static func isKnown(_ forget: () async throws -> Void) async throws -> Bool {
         do {
             try await forget()
-            return .forgotten
+            return true
         } catch  where StellarError(of: error).code == .notFound {
-            return .unknown
+            return false
         }
     }
 
@@ -159,39 +154,25 @@ package struct ClusterOperations: Sendable {
 
     // MARK: Keys
 
-    package func keysHere() async -> [KeyRotation.Key] {
-        await keyring.keys.map { KeyRotation.Key(fingerprint: $0.fingerprint, size: $0.bytes.count) }
-    }
-
-    package func keys(of nodes: [NodeView]? = nil) async -> (rings: [KeyRotation.Ring], outcomes: [NodeOutcome]) {
-        let shares = await everywhere(nodes) {
-            await keysHere()
+    /// The keyrings of those nodes that respond.
+    package func keyrings(of nodes: [NodeView]) async -> [KeyRotation.Ring] {
+        let results = await everywhere(nodes) {
+            await keyring.keys.map(\.fingerprint)
         } there: {
-            try await $0.keys().map { KeyRotation.Key(fingerprint: $0.fingerprint, size: Int($0.size)) }
+            try await $0.keys()
         }
-        let rings = shares.compactMap { share in
-            share.value.map { KeyRotation.Ring(node: share.node.id, keys: $0) }
+        return results.compactMap { result in
+            result.value.map { KeyRotation.Ring(node: result.node.id, fingerprints: $0) }
         }
-        return (rings, shares.outcomes())
     }
 
-    /// - Returns: The key's fingerprint.
-    package func changeKeyHere(_ change: GossipKeyChange) async throws -> String {
-        try await keyring.change(change.change, change.key, fingerprint: change.fingerprint)
-    }
-
-    /// Changes the keyrings of all reachable nodes, unless that would disconnect one of them.
-    ///
-    /// - Parameter nodes: The nodes to change, or nil for all nodes.
-    package func changeKey(
-        _ change: GossipKeyChange,
-        of nodes: [NodeView]? = nil
-    ) async throws -> (fingerprint: String, outcomes: [NodeOutcome]) {
-        let rings = await keys(of: nodes).rings
+    /// Changes the keyrings of those nodes that are reachable, unless that would disconnect one of them.
+    @discardableResult
+    package func changeKey(_ change: GossipKeyChange, of nodes: [NodeView]) async throws -> [NodeOutcome] {
+        let rings = await keyrings(of: nodes)
         if let objection = KeyRotation.objection(to: change.change, change.fingerprint, rings) { throw objection }
-        let (fingerprint, request) = (try await changeKeyHere(change), change.request)
-        let shares = await everywhere(nodes, here: {}, there: { try await $0.changeKeys(request) })
-        return (fingerprint, shares.outcomes())
+        try await keyring.apply(change)
+        return await everywhere(nodes, here: {}, there: { try await $0.changeKeys(change.request) }).outcomes()
     }
 
     // MARK: Round trips

@@ -19,8 +19,9 @@ package struct GossipKeyChange: Sendable, Hashable {
     package init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
 
     /// - Throws: `StellarError`, `invalidArgument`.
-    package init(_ message: PeerNodeChangeKeysRequest.Change, key: Data, fingerprint: String) throws(StellarError) {
-        switch message {
+    package init(_ request: PeerNodeChangeKeysRequest) throws(StellarError) {
+        let (key, fingerprint) = (request.key, request.fingerprint)
+        switch request.change {
         case .add: change = .add
         case .use: change = .use
         case .remove: change = .remove

@@ -24,17 +24,15 @@ package actor KeyringKeeper {
     package var keys: [GossipKey] { keyring.keys }
 
     /// Adds, activates or removes a key. Repeating a change has no effect.
-    ///
-    /// - Parameter key: The key, or nil to look up an installed key by `fingerprint`.
-    /// - Returns: The key's fingerprint.
-    package func change(_ change: KeyChange, _ key: GossipKey?, fingerprint: String) async throws -> String {
-        try await turn.withLock { try await self.changeInTurn(change, key, fingerprint) }
+    package func apply(_ request: GossipKeyChange) async throws {
+        try await turn.withLock { try await self.applyInTurn(request) }
     }
 
-    private func changeInTurn(_ change: KeyChange, _ key: GossipKey?, _ fingerprint: String) async throws -> String {
+    private func applyInTurn(_ request: GossipKeyChange) async throws {
+        let (change, fingerprint) = (request.change, request.fingerprint)
         var changed = keyring
-        guard let key = key ?? changed.keys.first(where: { $0.fingerprint == fingerprint }) else {
-            if change == .remove { return fingerprint }
+        guard let key = request.key ?? changed.keys.first(where: { $0.fingerprint == fingerprint }) else {
+            if change == .remove { return }
             throw StellarError(.notFound, "key \(fingerprint) not found on this node; add it first")
         }
         do {
@@ -54,11 +52,10 @@ package actor KeyringKeeper {
         guard changed.keys.count <= Self.maximumKeys else {
             throw StellarError(.resourceExhausted, "the keyring is full (\(Self.maximumKeys) keys); remove one first")
         }
-        guard changed != keyring else { return key.fingerprint }
+        guard changed != keyring else { return }
         let (file, written) = (file, changed)
         try await blocking { try file.save(written) }
         keyring = changed
         try await gossip.change(change, key)
-        return key.fingerprint
     }
 }
