@@ -22,6 +22,12 @@ public struct RPCResponses<Element: Message>: AsyncSequence, Sendable {
     public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(iterator: messages.makeAsyncIterator(), code: code)
     }
+
+    /// Returns the next message, or nil at the end of the stream. All iterators share one position.
+    package func next() async throws -> Element? {
+        var iterator = makeAsyncIterator()
+        return try await iterator.next()
+    }
 }
 
 /// The requests of a streaming method.

@@ -145,12 +145,11 @@ package final class ImageExchange: Sendable {
         _ requests: RPCRequests<PeerBlobRsyncInput>,
         to sink: (PeerBlobChunk) async throws -> Void
     ) async throws {
-        let next = { @Sendable in try await requests.first { _ in true } }
-        guard let blob = try await next()?.blob, try await has(blob) else {
+        guard let blob = try await requests.next()?.blob, try await has(blob) else {
             throw StellarError(.notFound, "blob not found")
         }
         try await deltas.send(try Self.digest(of: blob)) {
-            try await next().map { ByteBuffer(bytes: $0.data) }
+            try await requests.next().map { ByteBuffer(bytes: $0.data) }
         } output: { bytes in
             try await sink(.with { $0.data = Data(bytes.readableBytesView) })
         }

@@ -338,8 +338,7 @@ extension RPCResponses where Element: Sendable {
     /// - Throws: deadlineExceeded if none arrives in time.
     func next(before deadline: ContinuousClock.Instant, on clock: HostClock) async throws -> Element? {
         try await race {
-            var iterator = makeAsyncIterator()
-            return try await iterator.next()
+            try await next()
         } against: {
             try await clock.sleep(until: deadline)
             throw StellarError(.deadlineExceeded, "the transfer is too slow")

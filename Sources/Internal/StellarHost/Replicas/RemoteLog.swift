@@ -58,8 +58,7 @@ final class RemoteLog: LogSource {
         state.withLock { $0.waiting = clock.now }
         defer { state.withLock { $0.waiting = nil } }
         do {
-            var iterator = responses.makeAsyncIterator()
-            while let response = try await iterator.next(), !response.live {
+            while let response = try await responses.next(), !response.live {
                 state.withLock { ($0.hasResponded, $0.waiting) = (true, clock.now) }
                 if !response.records.isEmpty { return response.records }
             }
@@ -82,10 +81,9 @@ final class RemoteLog: LogSource {
 
     /// Forwards new records until the connection to the node is lost.
     func follow(_ send: ReplicaLogs.Send) async throws {
-        var iterator = responses.makeAsyncIterator()
         while true {
             var next: ReplicaLogsResponse?
-            do { next = try await iterator.next() } catch { record(error) }
+            do { next = try await responses.next() } catch { record(error) }
             guard let next else { break }
             if !next.live { try await send(next) }
         }

@@ -55,8 +55,7 @@ package struct ReplicaCommands: Sendable {
         by requester: Requester
     ) async throws {
         let caller = call.caller
-        var iterator = requests.makeAsyncIterator()
-        guard case .start(var start)? = try await iterator.next()?.content else {
+        guard case .start(var start)? = try await requests.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must be the start of a command")
         }
         call.subject = start.image.isEmpty ? start.name : start.image
@@ -134,8 +133,7 @@ package struct ReplicaCommands: Sendable {
     }
 
     private static func pass(_ requests: Requests, to command: RunningCommand) async throws {
-        var iterator = requests.makeAsyncIterator()
-        while let request = try await iterator.next() {
+        while let request = try await requests.next() {
             switch request.content {
             case .input(let bytes): try await command.write(Array(bytes))
             case .end: try await command.endInput()

@@ -46,8 +46,7 @@ package struct ReplicaConnections: Sendable {
         _ call: RPCServerCall,
         by requester: Requester
     ) async throws {
-        var iterator = requests.makeAsyncIterator()
-        guard case .start(var start)? = try await iterator.next()?.content else {
+        guard case .start(var start)? = try await requests.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must specify the target to connect to")
         }
         call.subject = "\(start.name):\(start.port)"
@@ -120,8 +119,7 @@ package struct ReplicaConnections: Sendable {
         try await responses.send(.with { $0.replica = id })
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
-                var iterator = requests.makeAsyncIterator()
-                while let request = try await iterator.next() {
+                while let request = try await requests.next() {
                     try await channel.writeAndFlush(ByteBuffer(bytes: request.data))
                 }
                 try? await channel.close(mode: .output)

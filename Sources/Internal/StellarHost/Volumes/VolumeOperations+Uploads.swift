@@ -181,8 +181,7 @@ extension VolumeOperations {
             throw StellarError(.invalidArgument, "unknown step \(quoted(start.step))")
         }
         try await host.folders.receive(step, of: id, token: start.token) {
-            var iterator = requests.makeAsyncIterator()
-            return try await iterator.next()?.data.withUnsafeBytes { ByteBuffer(bytes: $0) }
+            try await requests.next()?.data.withUnsafeBytes { ByteBuffer(bytes: $0) }
         } output: { bytes in
             try await responses.send(.with { $0.data = Data(bytes) })
         }
@@ -191,8 +190,7 @@ extension VolumeOperations {
 
 extension RPCRequests<VolumeSeedRequest> {
     fileprivate func nextData() async throws -> Data {
-        var iterator = makeAsyncIterator()
-        guard let request = try await iterator.next() else { throw StellarError(.aborted, "the upload ended early") }
+        guard let request = try await next() else { throw StellarError(.aborted, "the upload ended early") }
         return request.data
     }
 }

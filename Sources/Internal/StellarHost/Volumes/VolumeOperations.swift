@@ -118,8 +118,7 @@ package struct VolumeOperations: Sendable {
             )
         }
         try await keeper.restore(id, size: start.size, by: requester) { token in
-            var iterator = requests.makeAsyncIterator()
-            try await host.unpack(id, token: token) { try await iterator.next()?.content.map(ArchivePart.init) }
+            try await host.unpack(id, token: token) { try await requests.next()?.content.map(ArchivePart.init) }
         }
         var response = VolumeRestoreResponse()
         response.outcome.volumes = ["\(id)"]

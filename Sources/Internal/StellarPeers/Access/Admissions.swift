@@ -148,14 +148,13 @@ package final class Admissions: Sendable {
     ) async throws -> (hello: AccessJoinRequest.Hello, nonces: (host: [UInt8], node: [UInt8])) {
         let late = StellarError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
         return try await clock.withTimeout(Self.greetingLimit, throwing: late) {
-            var messages = requests.makeAsyncIterator()
-            guard case .hello(let hello)? = try await messages.next()?.step else {
+            guard case .hello(let hello)? = try await requests.next()?.step else {
                 throw StellarError(.invalidArgument, "invalid join request: the first message must be a hello")
             }
             try Self.validate(hello)
             let own = AdmissionCode.nonce()
             try await responses.send(.with { $0.nonce = Data(own) })
-            guard case .nonce(let nonce)? = try await messages.next()?.step,
+            guard case .nonce(let nonce)? = try await requests.next()?.step,
                 nonce.count == AdmissionCode.nonceBytes,
                 AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
             else {
@@ -246,7 +245,7 @@ package final class Admissions: Sendable {
     /// Gossip is slower than a second use at another node, so every use syncs with the same few nodes before and after. Two
     /// nodes can still both consume the last use during a network partition, or at the same instant.
     private func use(_ token: JoinToken) async throws -> AccessToken {
-        // A stranger without a token must not cause any syncing.
+        // A client without a valid token must not cause any syncing.
         _ = try validRecord(of: token)
         let live = await members().filter { $0.state == .alive }.ranked(for: token.id, by: \.name)
         let witnesses = live.prefix(Self.tokenWitnesses).map(\.name).filter { $0 != identity.own.name }

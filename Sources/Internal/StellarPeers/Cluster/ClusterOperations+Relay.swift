@@ -37,8 +37,7 @@ extension ClusterOperations {
             try await call.send(first)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
-                    var iterator = requests.makeAsyncIterator()
-                    while let request = try await iterator.next() { try await call.send(request) }
+                    while let request = try await requests.next() { try await call.send(request) }
                     call.finishSending()
                 }
                 for try await response in call.responses { try await responses.send(response) }

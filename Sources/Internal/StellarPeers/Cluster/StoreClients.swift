@@ -100,9 +100,6 @@ extension PeerExchangeFrame {
 }
 
 extension RPCResponses<PeerExchangeFrame> {
-    /// Returns the next frame, or nil at the end. Iterators are stateless, so each call can create its own.
-    package func nextFrame() async throws -> [UInt8]? {
-        var iterator = makeAsyncIterator()
-        return try await iterator.next().map { Array($0.content) }
-    }
+    /// Returns the next frame, or nil at the end.
+    package func nextFrame() async throws -> [UInt8]? { try await next().map { Array($0.content) } }
 }
