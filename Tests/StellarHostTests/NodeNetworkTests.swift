@@ -103,7 +103,7 @@ struct NodeNetworkTests {
     }
 
     private func expect(_ node: NodeNetwork, _ standing: SubnetClaims.Standing) async throws {
-        try await eventually("\(standing)") { await node.standing == standing }
+        try await eventually("\(standing)") { await node.claims.standing == standing }
     }
 
     private func holdsTheFirstSubnet(_ pair: Pair, _ node: NodeNetwork) async throws {
@@ -138,7 +138,7 @@ struct NodeNetworkTests {
                 joining.b = try await ReplicatedStore.alone(database, node: "b")
                 let node = try await joining.node(hasPeers: true)
                 try await node.load()
-                await expectEqual(node.standing, .unclaimed)
+                await expectEqual(node.claims.standing, .unclaimed)
                 #expect(joining.b.ownStamp == .zero)
                 await database.close()
             }
@@ -174,7 +174,7 @@ struct NodeNetworkTests {
             let node = try await pair.node()
             try await running(node) {
                 try await expect(node, .confirming(second))
-                await expectEqual(node.overview().message().foreign, ["\(first) (docker0)"])
+                await expectEqual(node.overview().foreign, ["\(first) (docker0)"])
                 pair.clock.advance(by: SubnetClaims.objectionTime)
                 try await expect(node, .held(second))
                 await expectEmpty(node.problems())

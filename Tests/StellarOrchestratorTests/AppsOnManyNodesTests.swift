@@ -542,7 +542,6 @@ struct AppsOnManyNodesTests {
                 ClusterMember(name: "n1", address: "", isSelf: true), ClusterMember(name: "n2", address: ""),
             ])
             let names = RemoteNames(
-                own: "n1",
                 store: first.store,
                 directory: first.directory,
                 gossip: gossip,
@@ -574,7 +573,6 @@ struct AppsOnManyNodesTests {
             own.isMetered = isMetered
             let probes = Mutex(0)
             let names = RemoteNames(
-                own: "n1",
                 store: first.store,
                 directory: first.directory,
                 gossip: FakeGossip([own, ClusterMember(name: "n2", address: "10.0.0.2:7946", state: .dead)]),
@@ -613,7 +611,6 @@ struct AppsOnManyNodesTests {
                     lastSeen: .seconds(seconds)
                 )
                 let names = RemoteNames(
-                    own: "n1",
                     store: first.store,
                     directory: first.directory,
                     gossip: FakeGossip([member]),
@@ -648,7 +645,6 @@ private func checkFaultyNode(from agent: Reconciler) async throws {
     let directory = ServiceDirectory(store: agent.store)
     func serving(_ presence: HostPresence) async -> Int? {
         let names = RemoteNames(
-            own: "n1",
             store: agent.store,
             directory: directory,
             gossip: FakeGossip([member]),

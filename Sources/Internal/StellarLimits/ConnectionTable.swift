@@ -6,7 +6,7 @@ package import NIOCore
 /// one. Otherwise the oldest connection of the largest host is evicted. A host never evicts a connection of a host that
 /// has fewer. As a result, neither a single host nor idle connections can lock out other clients.
 ///
-/// Three quarters of the table are reserved for members: while strangers hold more than the rest, only they are evicted.
+/// Three quarters of the table are reserved for members: while unauthenticated clients hold more, only they are evicted.
 package struct ConnectionTable<ID: Hashable & Sendable>: Sendable {
     private struct Entry: Sendable {
         var id: ID
@@ -50,8 +50,8 @@ package struct ConnectionTable<ID: Hashable & Sendable>: Sendable {
     }
 
     private func replaceable(by host: String) -> ID? {
-        let strangers = entries.mapValues { $0.filter { !$0.isMember } }
-        let entries = strangers.values.joined().count > limit / 4 ? strangers : entries
+        let unauthenticated = entries.mapValues { $0.filter { !$0.isMember } }
+        let entries = unauthenticated.values.joined().count > limit / 4 ? unauthenticated : entries
         let own = entries[host, default: []].count
         let hosts = entries.sorted { ($0.value.count, $0.key) > ($1.value.count, $1.key) }
         for (other, connections) in hosts where other == host || connections.count > own {

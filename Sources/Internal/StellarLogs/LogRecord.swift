@@ -29,8 +29,8 @@ package struct LogRecord: Sendable, Hashable {
         time + Array(" \(stream.rawValue) \(isEnd ? "F" : "P") ".utf8)
     }
 
-    /// Decodes a log line without its newline. A line in any other format is treated as plain text, because earlier
-    /// releases wrote logs without timestamps.
+    /// Decodes a log line without its newline. A line in any other format is treated as plain text, because a
+    /// node without `stellar-log` writes logs without timestamps.
     package init(line: ArraySlice<UInt8>) {
         let header = Array(line.prefix(Self.headerLength))
         guard header.count == Self.headerLength, let time = LogTime.parse(header[..<LogTime.length]),

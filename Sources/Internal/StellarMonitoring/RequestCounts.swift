@@ -22,12 +22,6 @@ package struct RequestCounts: Sendable, Equatable {
         self.seconds += seconds * Double(count)
     }
 
-    package mutating func add(_ other: RequestCounts) {
-        classes = Self.sum(classes, other.classes)
-        buckets = Self.sum(buckets, other.buckets)
-        seconds += other.seconds
-    }
-
     /// Adds two lists of counts, either of which may be empty.
     package static func sum(_ left: [UInt64], _ right: [UInt64]) -> [UInt64] {
         left.isEmpty ? right : right.isEmpty ? left : zip(left, right).map(&+)

@@ -37,18 +37,9 @@ package enum AddressDetection {
     /// Skips interfaces that are down, container bridges and veth pairs, loopback addresses (127/8) and link-local
     /// addresses (169.254/16, RFC 3927).
     ///
-    /// - Parameters:
-    ///   - interface: If set, returns the first address of this interface, without those checks.
-    ///   - excluding: The names of interfaces to skip, such as the daemon's own bridge.
-    package static func choose(
-        from candidates: [Candidate],
-        interface: String? = nil,
-        excluding: Set<String> = []
-    ) -> String {
-        let found = candidates.first { candidate in
-            if let interface { return candidate.interface == interface }
-            return candidate.isUsable && !excluding.contains(candidate.interface)
-        }
+    /// - Parameter interface: If set, returns the first address of this interface, without those checks.
+    package static func choose(from candidates: [Candidate], interface: String? = nil) -> String {
+        let found = candidates.first { interface == nil ? $0.isUsable : $0.interface == interface }
         return found.map { $0.address.description } ?? fallback
     }
 

@@ -3,7 +3,7 @@ package import StellarCore
 
 /// The process that is listening on a host port. It is named in port conflict errors.
 package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
-    /// 0 for a socket without a process, such as that of a WireGuard or VXLAN device.
+    /// 0 for a socket without a process, such as that of a WireGuard device.
     package var pid: Int32
     /// The process name, at most 15 bytes long (proc_pid_comm(5)).
     package var program: String
@@ -121,21 +121,16 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         return ports
     }
 
-    /// Returns the inodes of the sockets that are bound to a port.
+    /// Returns the inodes of the matching sockets.
     ///
     /// - Parameters:
     ///   - table: The content of `/proc/net/tcp`, `udp`, `tcp6` or `udp6` (proc_pid_net(5)). After a heading, each line
     ///     has an index, the local and remote address and port in hexadecimal, and the state. The tenth field is the
     ///     inode.
-    ///   - state: The socket state to match.
-    package static func sockets(table: String, port: Int, state: Substring = listening) -> [UInt64] {
-        sockets(table: table, state: state) { $1 == port }
-    }
-
-    /// - Parameter matches: Called with the local address, in the table's hexadecimal format, and the port.
-    private static func sockets(
+    ///   - matches: Called with the local address, in the table's hexadecimal format, and the port.
+    package static func sockets(
         table: String,
-        state: Substring,
+        state: Substring = listening,
         where matches: (Substring, UInt16) -> Bool
     ) -> [UInt64] {
         rows(table: table, state: state).filter { matches($0.address, $0.port) }.map(\.inode)

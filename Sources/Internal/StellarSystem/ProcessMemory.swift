@@ -2,14 +2,14 @@ import CStellarLinux
 import Glibc
 
 /// Reduces the resident memory of this process.
-public enum ProcessMemory {
+package enum ProcessMemory {
     private static let mappedBytes: Int32 = 128 << 10
 
     /// Makes glibc return buffers of 128 KiB or more to the kernel as soon as they are freed.
     ///
     /// By default, glibc raises that threshold whenever such a buffer is freed (mallopt(3)). After a flood of large
     /// requests, the daemon would then keep their memory forever.
-    public static func returnLargeBuffers() {
+    package static func returnLargeBuffers() {
         mallopt(M_MMAP_THRESHOLD, mappedBytes)
     }
 
@@ -20,7 +20,7 @@ public enum ProcessMemory {
     ///
     /// This covers freed small objects, which glibc caches per thread, and code pages that were only needed for startup
     /// or a deploy.
-    public static func returnFreed(every period: Duration) async {
+    package static func returnFreed(every period: Duration) async {
         var floor = residentBytes
         // The idle working set of code: the minimum over all periods. Releasing it again would only cause page faults.
         var restingFileBytes = Int.max

@@ -52,7 +52,7 @@ struct NetworkService: Sendable {
 
     private var overviewMethod: RPCMethodHandler {
         .unary(StellarMethods.Network.overview) { (_: NetworkOverviewRequest, _) in
-            await network.overview().message()
+            await network.overview()
         }
     }
 

@@ -41,7 +41,6 @@ extension DaemonParts {
     func start(_ api: APIArea) -> [any ServiceLifecycle.Service] {
         let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
         let names = RemoteNames(
-            own: context.node.id,
             store: store,
             directory: directory,
             gossip: gossip,

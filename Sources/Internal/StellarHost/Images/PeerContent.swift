@@ -112,11 +112,9 @@ final class PeerContent: ImagePeers {
     private func holders(of digest: ContentDigest, isLastResort: Bool) async -> [NodeView] {
         let nodes = await cluster.nodes()
         let all = nodes.filter(\.isReachable)
-        // Another site's link is only a last resort.
+        // Another site's link is only a last resort, even for a node that belongs to no site.
         let site = nodes.first?.labels[Site.nodeLabel]
-        let likely = candidates(
-            among: all.filter { !$0.distance.isDistant || $0.labels[Site.nodeLabel] ?? site == site }
-        )
+        let likely = candidates(among: all.filter { !$0.distance.isDistant || !$0.isAtSite(otherThan: site) })
         var request = PeerBlob()
         request.digest = digest.description
         request.domain = domain

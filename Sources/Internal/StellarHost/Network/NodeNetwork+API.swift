@@ -5,7 +5,6 @@ import StellarStore
 
 /// Network status for health checks and the API.
 extension NodeNetwork {
-    package var standing: SubnetClaims.Standing { claims.standing }
 
     /// Returns the current network problems. It checks the link first, because users often ask just after it went down.
     package func problems() async -> [String] {
@@ -35,18 +34,46 @@ extension NodeNetwork {
     }
 
     /// Returns all subnet claims and this host's routes to them.
-    package func overview() -> NetworkOverview {
-        NetworkOverview(
-            node: settings.node,
-            network: settings.network,
-            mode: settings.overlay,
-            standing: claims.standing,
-            table: SubnetTable(storedClaims),
-            statuses: statuses(),
-            outcome: outcome,
-            foreign: foreign,
-            waiting: usableSubnet == nil ? whyUnconfirmed : ""
-        )
+    package func overview() -> NetworkOverviewResponse {
+        var message = NetworkOverviewResponse()
+        message.node = settings.node
+        message.network = settings.network.description
+        message.overlay = settings.overlay.name
+        message.mtu = outcome.mtu ?? 0
+        if usableSubnet == nil { message.waiting = whyUnconfirmed }
+        message.foreign = foreign.map(\.description)
+        let table = SubnetTable(storedClaims)
+        for claim in table.standing {
+            var item = describe(claim, as: .held)
+            if claim.node == settings.node, case .confirming = claims.standing {
+                item.state = ClaimState.confirming.rawValue
+            }
+            if let route = outcome.routes.first(where: { $0.destination == claim.subnet }) {
+                item.route.cidr = route.destination.description
+                item.route.gateway = route.gateway.description
+                item.route.problem = route.problem ?? ""
+            }
+            message.claims.append(item)
+        }
+        for (claim, holder) in table.yielding {
+            var item = describe(claim, as: .disputed)
+            item.holder = holder.node
+            message.claims.append(item)
+        }
+        return message
+    }
+
+    private func describe(_ claim: SubnetClaim, as state: ClaimState) -> NetworkClaim {
+        let status = store.network(of: claim.node)
+        var item = NetworkClaim()
+        item.node = claim.node
+        item.cidr = claim.subnet.description
+        item.gateway = claim.subnet.gateway?.description ?? ""
+        item.state = state.rawValue
+        item.address = status?.address.description ?? ""
+        item.overlay = status?.overlay ?? ""
+        item.claimed = StoreStamp(rawValue: claim.stamp).timestamp
+        return item
     }
 
     /// Returns a node's subnet, or nil if the node has no undisputed claim.

@@ -7,7 +7,6 @@ private let localBucket = "stellar.v1.local"
 
 /// Persists the confirmed claim, so that containers can start after a restart without waiting for other nodes.
 enum StoredClaim {
-    // Do not rename the key: existing databases use it.
     private static let key = "settled-subnet"
 
     static func read(_ connection: Connection) throws -> SubnetClaim? {

@@ -169,7 +169,7 @@ extension ReplicaCommands {
             found?.id ?? placed
             ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
         start.name = replica.description
-        guard var service = form(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
+        guard var service = spec(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
         try requester.checkAccess(to: App(name: replica.app, services: [service]))
         // The image's own volumes stay with the replica, so that the command starts with the image's files there.
@@ -191,7 +191,7 @@ extension ReplicaCommands {
     }
 
     /// Returns the spec that a replica currently runs. During a rollout, this may be the previous spec.
-    private func form(of replica: String) -> Service? {
+    private func spec(of replica: String) -> Service? {
         guard let id = ContainerID(replica), let desired = search.cache.current.apps[id.app] else { return nil }
         return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)
     }

@@ -48,14 +48,14 @@ package actor AppSockets {
     private func updateInTurn() async throws {
         let parent = AppSocket.parent(in: stateDirectory)
         for socket in try Disk.names(in: parent).compactMap({ AppSocket(path: "\(parent)/\($0)/socket") }) {
-            let forms = cache.current.apps[socket.app]?.specs ?? []
-            if forms.contains(where: { $0.services.contains { $0.api == socket.role } }) {
+            let specs = cache.current.apps[socket.app]?.specs ?? []
+            if specs.contains(where: { $0.services.contains { $0.api == socket.role } }) {
                 try await openInTurn(socket)
                 continue
             }
             await servers.removeValue(forKey: socket)?.shutdown(grace: .zero)
             // Keep the directory while the app exists: a container that survives a rollback still has it mounted.
-            if forms.isEmpty, cache.store.hasSynced { try Disk.removeDirectory(socket.folder(in: stateDirectory)) }
+            if specs.isEmpty, cache.store.hasSynced { try Disk.removeDirectory(socket.folder(in: stateDirectory)) }
         }
     }
 

@@ -22,7 +22,6 @@ package struct BearerTokens: Sendable {
     private let cluster: String
     private let authority: @Sendable () throws -> String
     private let clock: HostClock
-    private let random: RandomSource
     /// Keeps two simultaneous requests from using the same link.
     private let lock = AsyncLock()
     private let recentLinks = RecentLinks()
@@ -35,14 +34,12 @@ package struct BearerTokens: Sendable {
         store: any StoreBackend,
         cluster: String,
         authority: @escaping @Sendable () throws -> String,
-        clock: HostClock,
-        random: RandomSource = .system
+        clock: HostClock
     ) {
         self.authority = authority
         self.store = store
         self.cluster = cluster
         self.clock = clock
-        self.random = random
     }
 
     // MARK: Dashboard logins
@@ -143,7 +140,7 @@ package struct BearerTokens: Sendable {
 
     /// Stores a new token and returns its text. Also deletes expired tokens.
     private func add(_ token: BearerToken, deleting keys: [String]) async throws -> String {
-        var random = random
+        var random = RandomSource.system
         let text = Self.prefix + Base32.text(random.bytes(Self.secretBytes))
         let expired = store.rows(in: Tables.bearerTokens).filter { hasExpired($0.value) }.map(\.key)
         let deletes = Set(keys + expired).sorted().map(Tables.bearerTokens.delete)

@@ -30,7 +30,7 @@ package struct ClusterJoiner: Sendable {
     /// The directory in which to save the node's identity.
     package var directory: String
     var keyringFile: KeyringFile
-    package var clock = HostClock.system
+    private let clock = HostClock.system
     package var logger: Logger
 
     package init(
@@ -39,7 +39,6 @@ package struct ClusterJoiner: Sendable {
         token: JoinToken? = nil,
         directory: String,
         keyringFile: KeyringFile,
-        clock: HostClock = HostClock.system,
         logger: Logger
     ) {
         self.node = node
@@ -47,7 +46,6 @@ package struct ClusterJoiner: Sendable {
         self.token = token
         self.directory = directory
         self.keyringFile = keyringFile
-        self.clock = clock
         self.logger = logger
     }
 

@@ -60,6 +60,10 @@ package struct NodeIdentity: Sendable {
         return text
     }
 
+    private static func write(_ text: String, to name: String, in directory: String) throws {
+        try Disk.replace("\(directory)/\(name)", with: text, mode: 0o600, isDurable: true)
+    }
+
     /// The cluster's CA. It is read on every access, because a restore or a rotation replaces the file.
     package var authority: CertificateAuthority {
         get throws {
@@ -131,11 +135,8 @@ package struct NodeIdentity: Sendable {
             let member = AccessIdentity(cluster: cluster, role: .node, name: own.name)
             let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: end)
             // The certificate has the cluster's id, and is written last so that the id shows that both files are there.
-            for (name, text) in [
-                (NodeCertificate.authorityFile, authority.file), (NodeCertificate.certificateFile, certificate),
-            ] {
-                try Disk.replace("\(directory)/\(name)", with: text, mode: 0o600, isDurable: true)
-            }
+            try Self.write(authority.file, to: NodeCertificate.authorityFile, in: directory)
+            try Self.write(certificate, to: NodeCertificate.certificateFile, in: directory)
             expiry = end
         }
     }
@@ -145,28 +146,17 @@ package struct NodeIdentity: Sendable {
         try current.expiry.withLock { expiry in
             guard now.isDue(expiry) else { return }
             let hasExpired = expiry < now.median
-            expiry = try renew(by: authority, now: now)
+            let certificate = try authority.issue(own, publicKey: keyPair.publicKey, expiry: now.expiry)
+            try Self.write(certificate, to: NodeCertificate.certificateFile, in: directory)
+            expiry = now.expiry
             guard hasExpired else { return logger.info("renewed this node's certificate") }
             logger.notice("renewed this node's expired certificate; other nodes accept it unless this node was removed")
         }
     }
 
-    /// - Returns: The new expiry time.
-    private func renew(by authority: CertificateAuthority, now: CertificateTime) throws -> Int64 {
-        let certificate = try authority.issue(own, publicKey: keyPair.publicKey, expiry: now.expiry)
-        try Disk.replace(
-            "\(directory)/\(NodeCertificate.certificateFile)",
-            with: certificate,
-            mode: 0o600,
-            isDurable: true
-        )
-        return now.expiry
-    }
-
     /// Creates the CA of a new cluster, and this node's certificate.
-    package static func found(node: String, in directory: String, random: RandomSource = .system) throws -> NodeIdentity
-    {
-        var random = random
+    package static func found(node: String, in directory: String) throws -> NodeIdentity {
+        var random = RandomSource.system
         let cluster = Base32.text(random.bytes(6))
         let (authority, key) = (try CertificateAuthority.make(cluster: cluster), try KeyPair())
         let own = AccessIdentity(cluster: cluster, role: .node, name: node)
@@ -184,11 +174,9 @@ package struct NodeIdentity: Sendable {
         let new = "\(directory).new"
         try Disk.removeDirectory(new)
         try Disk.makeDirectory(new, mode: 0o700)
-        let files = [
-            (NodeCertificate.certificateFile, certificate), (NodeCertificate.keyFile, key),
-            (NodeCertificate.authorityFile, authority.file),
-        ]
-        for (name, text) in files { try Disk.replace("\(new)/\(name)", with: text, mode: 0o600, isDurable: true) }
+        try write(certificate, to: NodeCertificate.certificateFile, in: new)
+        try write(key, to: NodeCertificate.keyFile, in: new)
+        try write(authority.file, to: NodeCertificate.authorityFile, in: new)
         guard rename(new, directory) == 0 else { throw Disk.failure("make", directory) }
         guard let identity = try NodeIdentity(in: directory) else { throw Disk.failure("read", directory) }
         return identity

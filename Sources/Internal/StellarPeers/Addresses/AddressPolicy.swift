@@ -58,8 +58,7 @@ package struct AddressPolicy: Sendable {
         var local = preferred.filter { all.contains($0) }
         local += usableIPv4.prefix(Self.maximumAddresses)
         local += usableIPv6.prefix(Self.maximumAddresses)
-        var seen: Set<String> = []
-        local = local.filter { seen.insert($0).inserted }
+        local = local.firstDistinct(.max)
         let outside = publicAddresses(local: local, discovered: discovered)
         let ordered = outside.filter { IPv4Address($0) != nil } + outside.filter { IPv4Address($0) == nil }
         return NodeAddresses(local: local, public: Array(ordered.prefix(Self.maximumAddresses)), apiPort: apiPort)

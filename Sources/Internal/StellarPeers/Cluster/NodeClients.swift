@@ -95,19 +95,16 @@ package actor NodeClients {
         if let tls, tlsSource == nil {
             tlsSource = try TLSContextSource(client: tls, isRevoked: isRevoked, logger: logger)
         }
-        let entry =
-            entries[place]
-            ?? Entry(
-                client: RPCClient(
-                    address: .tcp(host: endpoint.host, port: endpoint.port),
-                    configuration: configuration(for: node, at: address),
-                    logger: logger
-                ),
-                lastUse: clock.now
+        let client =
+            entries[place]?.client
+            ?? RPCClient(
+                address: .tcp(host: endpoint.host, port: endpoint.port),
+                configuration: configuration(for: node, at: address),
+                logger: logger
             )
-        entries[place] = Entry(client: entry.client, lastUse: clock.now)
+        entries[place] = Entry(client: client, lastUse: clock.now)
         if janitor == nil { janitor = Task { [weak self] in await self?.tidy() } }
-        return APIClient(entry.client, options: RPCCallOptions(timeout: limit))
+        return APIClient(client, options: RPCCallOptions(timeout: limit))
     }
 
     /// Returns a client for a node's API at its advertised address. The timeout is extended if the node is distant.

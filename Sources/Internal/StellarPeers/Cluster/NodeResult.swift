@@ -54,9 +54,7 @@ extension Array {
     func outcomes<Value>() -> [NodeOutcome] where Element == NodeResult<Value> {
         (filter { $0.result != nil } + filter { $0.result == nil }).compactMap(\.outcome)
     }
-}
 
-extension Array {
     /// The nodes that have no result.
     package func missing<Value>() -> [ClusterMissingNode] where Element == NodeResult<Value> {
         filter { $0.value == nil }.map(\.observed.missing)

@@ -26,7 +26,6 @@ package struct RemoteNames: Sendable {
     /// How often to refresh while all nodes are up, which restores replicas whose shutdown was never confirmed.
     package static let period = Duration.seconds(5)
 
-    package var own: String
     package var store: any StoreBackend
     package var directory: ServiceDirectory
     package var gossip: any GossipBackend
@@ -44,7 +43,6 @@ package struct RemoteNames: Sendable {
     }
 
     package init(
-        own: String,
         store: any StoreBackend,
         directory: ServiceDirectory,
         gossip: any GossipBackend,
@@ -52,7 +50,6 @@ package struct RemoteNames: Sendable {
         setUnreachable: @escaping @Sendable ([IPv4Subnet]) async -> Void,
         probe: @escaping @Sendable (String, Duration) async -> HostPresence
     ) {
-        self.own = own
         self.store = store
         self.directory = directory
         self.gossip = gossip

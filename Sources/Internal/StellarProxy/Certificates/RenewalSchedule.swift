@@ -22,13 +22,9 @@ struct RenewalSchedule {
     init(start: Int64, expiry: Int64, metadata: [UInt8]) {
         let root = try? JSONReader.read(metadata, maximumSize: CaddyStorage.maximumBytes)
         func time(_ field: String) -> Int64? {
-            var node = root
-            for name in ["issuer_data", "renewal_info", field] {
-                guard case .object(let members)? = node?.value else { return nil }
-                node = members.first { $0.name == name }?.node
-            }
             // Go writes a missing time as the year 1.
-            guard let node, let time = try? Google_Protobuf_Timestamp(jsonString: node.text(indented: false)),
+            guard let node = root?["issuer_data"]?["renewal_info"]?[field],
+                let time = try? Google_Protobuf_Timestamp(jsonString: node.text(indented: false)),
                 time.seconds > 0
             else { return nil }
             return time.seconds

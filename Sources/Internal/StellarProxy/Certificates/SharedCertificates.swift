@@ -118,7 +118,10 @@ package actor SharedCertificates {
             switch step {
             case .share(let place):
                 guard let files = storage.read(place) else { continue }
-                changes.append(Tables.proxyFiles.put(try seal(files, place, key), at: place.path))
+                let label = Self.label(of: place, generation: generation)
+                changes.append(
+                    Tables.proxyFiles.put(try Self.seal(files.encoded, key: key, label: label), at: place.path)
+                )
             case .take(let place):
                 if place.kind == .authority, here[place] != nil, keepsAuthority { continue }
                 guard let files = files(of: place, keys) else { continue }
@@ -196,14 +199,11 @@ package actor SharedCertificates {
         newKey: GossipKey
     ) throws -> [StoreChange] {
         let generation = entries.compactMap(Tables.proxyGeneration.row).first?.value ?? ""
-        var random = SystemRandomNumberGenerator()
         return try entries.compactMap(Tables.proxyFiles.row).compactMap { row in
             guard let label = SharedStoragePath(row.key).map({ label(of: $0, generation: generation) }),
                 let files = try? SealedBlock.open(row.value[...], keys: oldKeys.map(storageKey), authenticating: label)
             else { return nil }
-            let nonce = SealedBlock.Nonce(using: &random)
-            let sealed = try SealedBlock.seal(files, key: storageKey(newKey), nonce: nonce, authenticating: label)
-            return Tables.proxyFiles.put(sealed, at: row.key)
+            return Tables.proxyFiles.put(try seal(files, key: storageKey(newKey), label: label), at: row.key)
         }
     }
 
@@ -224,15 +224,9 @@ package actor SharedCertificates {
         return shared
     }
 
-    private func seal(_ files: SharedFiles, _ place: SharedStoragePath, _ key: GossipKey) throws -> [UInt8] {
+    private static func seal(_ bytes: [UInt8], key: GossipKey, label: [UInt8]) throws -> [UInt8] {
         var random = SystemRandomNumberGenerator()
-        let nonce = SealedBlock.Nonce(using: &random)
-        return try SealedBlock.seal(
-            files.encoded,
-            key: key,
-            nonce: nonce,
-            authenticating: Self.label(of: place, generation: generation)
-        )
+        return try SealedBlock.seal(bytes, key: key, nonce: SealedBlock.Nonce(using: &random), authenticating: label)
     }
 
     /// - Returns: nil if no key can decrypt the entry.

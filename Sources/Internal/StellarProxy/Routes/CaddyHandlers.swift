@@ -66,15 +66,13 @@ struct CaddyHandlers {
             // A bcrypt hash costs a tenth of a second of CPU.
             ("hash_cache", .dictionary([])),
         ])
-        return .dictionary([
-            ("handler", .text("authentication")), ("providers", .dictionary([("http_basic", basic)])),
-        ])
+        return .handler("authentication", [("providers", .dictionary([("http_basic", basic)]))])
     }
 
     private var headers: JSONNode? {
         guard !options.headers.isEmpty else { return nil }
         let response: JSONNode = .dictionary([("set", .headers(options.headers)), ("deferred", .flag(true))])
-        return .dictionary([("handler", .text("headers")), ("response", response)])
+        return .handler("headers", [("response", response)])
     }
 
     private var compression: JSONNode? {

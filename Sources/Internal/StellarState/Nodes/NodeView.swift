@@ -200,13 +200,18 @@ package struct NodeView: Sendable, Hashable {
     }
 }
 
+extension NodeView {
+    /// Whether the node belongs to a site, and `site` is another one or nil.
+    package func isAtSite(otherThan site: String?) -> Bool { labels[Site.nodeLabel] ?? site != site }
+}
+
 extension [NodeView] {
     /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
     package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
 
     /// Leaves out the peers at other sites, on which a site must not depend. With nil, it returns all nodes.
     package func withoutSites(otherThan site: String?) -> [NodeView] {
-        filter { site == nil || $0.isSelf || $0.labels[Site.nodeLabel] ?? site == site }
+        filter { site == nil || $0.isSelf || !$0.isAtSite(otherThan: site) }
     }
 
     /// Whether at most half of these nodes are alive.

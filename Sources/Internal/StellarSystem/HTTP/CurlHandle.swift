@@ -99,9 +99,6 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
         case .get: set(CURLOPT_HTTPGET, 1)
         case .head: set(CURLOPT_NOBODY, 1)
         case .post: set(CURLOPT_POST, 1)
-        case .put:
-            set(CURLOPT_POST, 1)
-            set(CURLOPT_CUSTOMREQUEST, "PUT")
         }
         set(CURLOPT_PROTOCOLS_STR, "http,https")
         set(CURLOPT_USERAGENT, "stellar")

@@ -1,12 +1,11 @@
 package import FoundationEssentials
 
-/// One HTTP request, as the registry client needs it.
+/// One HTTP request.
 package struct HTTPRequest: Sendable {
     package enum Method: String, Sendable {
         case get = "GET"
         case head = "HEAD"
         case post = "POST"
-        case put = "PUT"
     }
 
     package var method: Method
