@@ -6,7 +6,8 @@ package import NIOCore
 /// one. Otherwise the oldest connection of the largest host is evicted. A host never evicts a connection of a host that
 /// has fewer. As a result, neither a single host nor idle connections can lock out other clients.
 ///
-/// Three quarters of the table are reserved for members: while unauthenticated clients hold more, only they are evicted.
+/// Three quarters of the table are reserved for members. While unauthenticated clients hold more than a quarter, only
+/// they are evicted.
 package struct ConnectionTable<ID: Hashable & Sendable>: Sendable {
     private struct Entry: Sendable {
         var id: ID

@@ -19,7 +19,6 @@ struct StorageClient: Sendable {
 
         var server: StorageURL.Server
         var user, key, hostKeys: String
-
     }
 
     /// A mount whose inode is checked inside the sandbox, because bubblewrap follows symbolic links. Only its newer versions can

@@ -291,14 +291,8 @@ extension BackupSession {
             intact: Set(intact.map(\.volume)),
             isRehearsal: apps.context.store.isRehearsal
         )
-        var restore = AppRestore(
-            kind: kind,
-            session: self,
-            plan: plan,
-            source: app,
-            current: current,
-            manifest: manifest
-        )
+        var restore = AppRestore(kind: kind, session: self, plan: plan, source: app, current: current)
+        restore.manifest = manifest
         if saved.desired != nil || current == nil { restore.saved = saved }
         return restore
     }
@@ -330,15 +324,15 @@ extension BackupSession {
                     + (target == volume ? "" : " --as NAME")
             )
         }
-        let kind: AppRestore.Kind = target == volume ? .inPlace : .volumeCopy
-        return AppRestore(
-            kind: kind,
+        var restore = AppRestore(
+            kind: target == volume ? .inPlace : .volumeCopy,
             session: self,
             plan: plan,
             source: "\(volume)",
-            current: current,
-            manifest: manifest
+            current: current
         )
+        restore.manifest = manifest
+        return restore
     }
 
     /// Restores the backup that preceded the restore of a volume. The app keeps its settings and secrets.
@@ -354,14 +348,9 @@ extension BackupSession {
         for volume in manifest.volumes where volume.status.volume.app == app {
             try plan.add(volume, as: volume.status.volume, in: current)
         }
-        return AppRestore(
-            kind: .inPlace,
-            session: self,
-            plan: plan,
-            source: source,
-            current: current,
-            manifest: manifest
-        )
+        var restore = AppRestore(kind: .inPlace, session: self, plan: plan, source: source, current: current)
+        restore.manifest = manifest
+        return restore
     }
 
     /// Plans to restart the app as it is deployed.

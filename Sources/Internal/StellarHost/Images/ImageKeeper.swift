@@ -290,26 +290,16 @@ package final class ImageKeeper: PullSettings {
         for image in images { logger.info("removed an image", metadata: ["image": "\(image.name)"]) }
     }
 
-    private func managedImages(withSizes: Bool) async throws -> [ImageInfo] {
-        try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
-    }
-
-    /// The images of this node's containers, and the protected ones.
-    private func busyImages() async throws -> Set<ImageReference> {
-        Set(try await runtime.containerImages().compactMap { ImageReference($0) }).union(
-            state.withLock { $0.protected }
-        )
-    }
-
     private func expiredImages(
         _ retention: ImageRetention,
         deletedTags: Set<String>,
         withSizes: Bool = false
     ) async throws -> [ImageInfo] {
         // List the images first, so that the usage computed below includes the reason for every listed image.
-        let images = try await managedImages(withSizes: withSizes)
+        let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
         guard !images.isEmpty else { return [] }
-        var kept = try await busyImages()
+        var kept = Set(try await runtime.containerImages().compactMap { ImageReference($0) })
+        kept.formUnion(state.withLock { $0.protected })
         for (tag, image) in store.pushedImages where !deletedTags.contains(tag.description) {
             kept.insert(tag.pinned(to: image.digest))
         }
@@ -388,8 +378,9 @@ package final class ImageKeeper: PullSettings {
 
     /// The unused images and those of old versions, in the order of their arrival.
     private func expendableImages(withSizes: Bool = false) async throws -> [ImageInfo] {
-        let images = try await managedImages(withSizes: withSizes)
-        var kept = try await busyImages()
+        let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
+        var kept = Set(try await runtime.containerImages().compactMap { ImageReference($0) })
+        kept.formUnion(state.withLock { $0.protected })
         kept.formUnion(undeployedImages())
         let essential = essentialUsage()
         let all = usage()

@@ -1,11 +1,11 @@
+package import StellarAPI
 package import StellarCore
-package import StellarNet
+import StellarNet
 import StellarState
 import StellarStore
 
 /// Network status for health checks and the API.
 extension NodeNetwork {
-
     /// Returns the current network problems. It checks the link first, because users often ask just after it went down.
     package func problems() async -> [String] {
         if let address { _ = try? await checkLink(address) }
