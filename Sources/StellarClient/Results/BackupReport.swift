@@ -63,7 +63,7 @@ public struct BackupSummary: ClusterResult {
 
     /// A piece of data in a backup.
     public struct Part: ClusterResult {
-        /// `volume`, `dump` or `host path`.
+        /// `volume`, `dump` or `host_path`.
         public var kind: String { document["kind"].text }
         /// The volume, the replica that made the dump, or `NODE:/PATH`.
         public var name: String { document["name"].text }

@@ -7,7 +7,7 @@ import StellarGossip
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
-package import StellarSystem
+import StellarSystem
 import SwiftProtobuf
 
 /// Joins a cluster by asking each configured peer in turn until one admits this node.

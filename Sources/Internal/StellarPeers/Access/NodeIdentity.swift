@@ -5,7 +5,7 @@ import StellarCore
 package import StellarGossip
 import StellarPlatform
 package import StellarRPC
-package import StellarSystem
+import StellarSystem
 import Synchronization
 import SystemPackage
 

@@ -1,4 +1,4 @@
-package import FoundationEssentials
+import FoundationEssentials
 package import StellarAPI
 package import StellarCore
 package import StellarGossip
