@@ -1,4 +1,4 @@
-# Points a DNS name at the cluster's healthy public addresses. See Docs/Guides/Jobs.md.
+# Points a DNS name at the cluster's healthy public addresses. See README.md.
 name: dns
 
 x-jobs:

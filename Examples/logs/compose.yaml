@@ -1,4 +1,4 @@
-# Sends the output of all replicas and jobs to a syslog server. See Docs/Guides/LogShipping.md.
+# Sends the output of all replicas and jobs to a syslog server. See README.md.
 name: logs
 
 services:

@@ -1,4 +1,4 @@
-# PostgreSQL with automatic failover on three nodes. See Docs/Guides/Patroni.md.
+# PostgreSQL with automatic failover on three nodes. See README.md.
 name: patroni
 
 x-member: &member

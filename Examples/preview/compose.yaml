@@ -1,4 +1,4 @@
-# A stand-in for your app, which preview.sh deploys once for each pull request. See Docs/Guides/Previews.md.
+# A stand-in for your app, which preview.sh deploys once for each pull request. See README.md.
 services:
   web:
     image: busybox

@@ -1,4 +1,4 @@
-# Orders and renews a certificate for *.DOMAIN. See Docs/Guides/Wildcards.md.
+# Orders and renews a certificate for *.DOMAIN. See README.md.
 name: wildcard
 
 x-jobs:

@@ -66,6 +66,13 @@ import Testing
         #expect(missing == [])
     }
 
+    @Test func indexListsEveryExample() throws {
+        let listed = try Self.links(in: "Examples/README.md").map(\.path)
+        let pages = try Self.pages().filter { $0.wholeMatch(of: #/Examples/[^/]+/README\.md/#) != nil }
+        #expect(!pages.isEmpty)
+        #expect(pages.filter { !listed.contains(Self.root + $0) } == [])
+    }
+
     @Test func commandsUseExistingSubcommandsAndOptions() throws {
         var count = 0
         for page in try Self.pages() where page != "CHANGELOG.md" {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# test-maintenance.sh [BINARIES]: runs the commands of the guides PostgreSQLUpgrade.md and Patching.md on two servers of
+# test-maintenance.sh [BINARIES]: runs the commands of Examples/postgres-upgrade and Examples/patching on two servers of
 # servers.sh, and checks that the tutorial's app keeps its rows (`make soak`). PostgreSQL 17 needs micromamba.
 #
 # BINARIES (default: bin) has release builds of stellar and sctl. KEEP=1 leaves the machines running.
@@ -13,11 +13,11 @@ use_lab maintenance "${1:-bin}"
 
 query() { sctl exec db psql -U postgres -Atc "$1"; }
 
-# follow GUIDE HEADING: runs the commands below a heading on the laptop.
+# follow EXAMPLE HEADING: runs the commands below a heading of its README on the laptop.
 follow() {
     local commands
-    commands=$(awk -v heading="## $2" '/^## / {inside = $0 == heading} inside && sub(/^\$ /, "")' "Docs/Guides/$1.md")
-    laptop timeout 600 bash -exc "${commands:?$1.md has no commands below $2}"
+    commands=$(awk -v heading="## $2" '/^## / {inside = $0 == heading} inside && sub(/^\$ /, "")' "Examples/$1/README.md")
+    laptop timeout 600 bash -exc "${commands:?Examples/$1 has no commands below $2}"
 }
 
 # works_on MAJOR: checks the database's version, and that the site has every row and accepts another.
@@ -31,7 +31,7 @@ works_on() {
 is_off() { refused 'is off' "$machines" console 2 true; }
 shut_down() {
     # The server may close the connection first.
-    follow Patching Reboot || [ $? = 255 ]
+    follow patching Reboot || [ $? = 255 ]
     eventually is_off
 }
 
@@ -53,22 +53,22 @@ recovers_from_a_changed_tag() {
     sed -i s/postgres:15/postgres:17/ "$work/compose.yaml"
     refused 'database files are incompatible with server' sctl deploy
     works_on 15
-    follow PostgreSQLUpgrade 'If you changed only the tag'
+    follow postgres-upgrade 'If you changed only the tag'
     works_on 15
 }
 
 upgrades_and_goes_back() {
-    follow PostgreSQLUpgrade Upgrade
+    follow postgres-upgrade Upgrade
     works_on 17
-    follow PostgreSQLUpgrade 'Go back'
+    follow postgres-upgrade 'Go back'
     # Only the new volume has the last row.
     sed -i '$d' "$SERVERS_DIR/acknowledged"
     works_on 15
 }
 
 upgrades_again() {
-    follow PostgreSQLUpgrade Upgrade
-    follow PostgreSQLUpgrade 'Delete the old data'
+    follow postgres-upgrade Upgrade
+    follow postgres-upgrade 'Delete the old data'
     sctl deploy
     works_on 17
 }
@@ -77,7 +77,7 @@ installs_updates_without_a_restart() {
     local started
     on 2 'ctr tasks list -q | grep guestbook.db'
     started=$(query 'SELECT pg_postmaster_start_time()')
-    follow Patching 'Install updates'
+    follow patching 'Install updates'
     # The lab has no newer packages.
     on 2 'apt-get install -y --reinstall containerd runc nftables && systemctl restart containerd'
     has_every_guest 1
@@ -88,17 +88,17 @@ installs_updates_without_a_restart() {
 reboots_with_the_database() {
     shut_down
     "$machines" boot 2
-    follow Patching 'Check the result'
+    follow patching 'Check the result'
     works_on 17
     has 'database system was shut down' sctl logs -n 5 db
 }
 
 serves_during_a_reboot_after_a_drain() {
-    follow Patching 'Move the apps away'
+    follow patching 'Move the apps away'
     shut_down
     works_on 17
     "$machines" boot 2
-    follow Patching 'Check the result'
+    follow patching 'Check the result'
     works_on 17
     eventually has_every_guest 2
 }

@@ -55,7 +55,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "labels",
             as: field("labels", \.asAssignments),
-            "[Traefik labels](../Guides/Traefik.md) become endpoints"
+            "[Traefik labels](../../Examples/traefik/README.md) become endpoints"
         ),
         ComposeKey("init", "privileged", "read_only", "stdin_open", "tty", as: sameFlag),
         ComposeKey(

@@ -23,8 +23,8 @@ struct DockerTool {
         (["nginx-proxy", "docker-gen", "caddy-docker-proxy"], "give each site x-ports: [HOST:PORT/https]", false),
         (["ofelia", "chadburn", "swarm-cronjob"], "move its schedules to x-jobs", false),
         (["docker-volume-backup"], "use \(Remedy("backups"))", false),
-        (["logspout", "promtail", "vector"], "use \(Remedy("logs")), or see Docs/Guides/LogShipping.md", true),
-        (["alloy"], "see Docs/Guides/LogShipping.md, or remove the mount and its Docker components", false),
+        (["logspout", "promtail", "vector"], "use \(Remedy("logs")), or see Examples/logs/README.md", true),
+        (["alloy"], "see Examples/logs/README.md, or remove the mount and its Docker components", false),
         (["docker-socket-proxy", "socket-proxy"], "turn off the Docker features of the services that use it", true),
         (["all-in-one"], "deploy the services that it would start from their own compose file", false),
     ]

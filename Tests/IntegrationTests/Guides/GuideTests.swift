@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Runs the README and the guides, one after the other on one cluster.
+/// Runs the README, the guides and the examples' pages, one after the other on one cluster.
 @Suite(
     .tags(.full),
     .requires(
@@ -23,16 +23,19 @@ import Testing
 )
 struct GuideTests {
     /// `TutorialTests` runs the first, and `test-maintenance.sh` the others.
-    private static let testedElsewhere = ["Databases.md", "Patching.md", "PostgreSQLUpgrade.md"]
+    private static let testedElsewhere = [
+        "Docs/Guides/Databases.md", "Examples/patching/README.md", "Examples/postgres-upgrade/README.md",
+    ]
 
     /// Set `GUIDE=Secrets` to run only the pages whose path contains that word.
     @Test func commandsWork() async throws {
-        let directory = Checkout.path("Docs/Guides")
-        let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter {
-            !Self.testedElsewhere.contains($0)
-        }
+        let files = FileManager.default
+        let pages =
+            try files.contentsOfDirectory(atPath: Checkout.path("Docs/Guides")).map { "Docs/Guides/\($0)" }
+            + files.contentsOfDirectory(atPath: Checkout.path("Examples")).map { "Examples/\($0)/README.md" }
+        let paths = pages.filter { files.fileExists(atPath: Checkout.path($0)) && !Self.testedElsewhere.contains($0) }
         let filter = ProcessInfo.processInfo.environment["GUIDE"] ?? ".md"
-        let guides = try (["README.md"] + names.sorted().map { "Docs/Guides/\($0)" })
+        let guides = try (["README.md"] + paths.sorted())
             .filter { $0.contains(filter) }.map(Guide.init).filter { !$0.steps.isEmpty }
         try #require(!guides.isEmpty)
         try await GuideLab.with(guides) { lab in
