@@ -11,6 +11,7 @@ import os
 import re
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import help_pages
@@ -91,25 +92,61 @@ def declarations(source, pattern):
 # CLI.md
 
 
+# An option's entry in a help text, and its first long name.
+OPTION = re.compile(r"^  (?:-\w, )?(--[a-z-]+).*\n(?: {20,}.*\n)*", re.MULTILINE)
+# An option that this many commands describe in the same words is listed once.
+SHARED_OPTION_COUNT = 5
+
+
+def help_texts(binary):
+    """Returns the help of each command by its path, without the parts that every command repeats."""
+    pages = list(help_pages.pages(binary))
+    # Some commands have two paths, such as `sctl scale` and `sctl applications scale`. Keep the shorter one.
+    shortest = {}
+    for path, text in sorted(pages, key=lambda page: len(page[0])):
+        shortest.setdefault(re.sub(r"^USAGE:.*?\n\n", "", text, flags=re.MULTILINE | re.DOTALL), path)
+    texts = {}
+    for path, text in pages:
+        if path not in shortest.values():
+            continue
+        text = re.sub(r"^  See '.*' for detailed help\.\n?", "", text, flags=re.MULTILINE)
+        if path:
+            text = re.sub(r"^GLOBAL OPTIONS:\n(  .*\n)+\n?|^  (-h, --help|--version) .*\n", "", text, flags=re.MULTILINE)
+            text = text.replace(" [global options]", "")
+        texts[(binary.name, *path)] = text
+    return texts
+
+
+def without_options(text, is_left_out):
+    """Returns a help text without some of its options, and the names of those."""
+    names = [option[1] for option in OPTION.finditer(text) if is_left_out(option)]
+    return OPTION.sub(lambda option: "" if is_left_out(option) else option[0], text), names
+
+
 def cli(binaries):
-    sections = []
-    for name in ("sctl", "stellar"):
-        pages = list(help_pages.pages(binaries / name))
-        # Some commands have two paths, such as `sctl scale` and `sctl applications scale`. Keep the shorter one.
-        shortest = {}
-        for path, text in sorted(pages, key=lambda page: len(page[0])):
-            shortest.setdefault(re.sub(r"^USAGE:.*?\n\n", "", text, flags=re.MULTILINE | re.DOTALL), path)
-        for path, text in pages:
-            if path not in shortest.values():
-                continue
-            text = re.sub(r"^  See '.*' for detailed help\.\n?", "", text, flags=re.MULTILINE)
-            if path:
-                text = re.sub(r"^GLOBAL OPTIONS:\n(  .*\n)+\n?|^  (-h, --help|--version) .*\n", "", text, flags=re.MULTILINE)
-                text = text.replace("OPTIONS:\n\n", "")
-            summary, _, details = text.removeprefix("OVERVIEW: ").partition("\n\n")
-            heading = " ".join(["##", name, *path])
-            sections.append(blocks(heading, " ".join(summary.split()), f"```text\n{details.rstrip()}\n```"))
-    return {"commands": blocks(*sections)}
+    texts = help_texts(binaries / "sctl") | help_texts(binaries / "stellar")
+    counts = Counter(option[0] for text in texts.values() for option in OPTION.finditer(text))
+    shared = [option for option, count in counts.items() if count >= SHARED_OPTION_COUNT]
+    require(len({OPTION.match(option)[1] for option in shared}) == len(shared), "two shared options have the same name")
+    settings = {flag for row in setting_rows(binaries) for flag in re.findall(r"--[a-z-]+", row[2])}
+    aliases, sections = {}, []
+    for path, text in texts.items():
+        # A group's commands have their own sections, so only their aliases are kept from its list.
+        if len(path) > 1 and (listed := re.search(r"^SUBCOMMANDS:\n(  .*\n)+", text, re.MULTILINE)):
+            for names in re.findall(r"^  ([a-z-]+(?:, [a-z-]+)+)", listed[0], re.MULTILINE):
+                name, *others = names.split(", ")
+                aliases[(*path, name)] = f" Also: {code(others)}."
+            text = re.sub(r"^USAGE: .*<subcommand>\n", "", text.replace(listed[0], ""), flags=re.MULTILINE)
+        text, names = without_options(text, lambda option: option[0] in shared)
+        notes = names and f"Shared options: {code(names)}."
+        if path == ("stellar", "server"):
+            text, _ = without_options(text, lambda option: option[1] in settings)
+            notes = "The other flags are listed with the [daemon's settings](Configuration.md#keys)."
+        summary, _, details = text.removeprefix("OVERVIEW: ").partition("\n\n")
+        details = re.sub(r"\n{3,}", "\n\n", re.sub(r"^OPTIONS:\n(?!  )", "", details, flags=re.MULTILINE)).strip("\n")
+        summary = " ".join(summary.split()) + aliases.get(path, "")
+        sections.append(blocks(" ".join(["##", *path]), summary, details and f"```text\n{details}\n```", notes))
+    return {"shared": f"```text\n{''.join(shared)}```", "commands": blocks(*sections)}
 
 
 # AppFile.md
@@ -154,7 +191,8 @@ def field_sections(heading, schema, paragraphs, prefix=""):
                 label = link(label, prefix + name)
                 # The members of a service are named without a prefix, as in `health_check`.
                 inner_prefix = "" if name == "services" else f"{prefix}{name}."
-                sections.append(field_sections(prefix + name, field, [summary, *details], inner_prefix))
+                # The row has the summary. The section repeats it only to introduce the details.
+                sections.append(field_sections(prefix + name, field, details and [summary, *details], inner_prefix))
             rows.append([label, type_name(field), "Required. " * (name in variant.get("required", [])) + summary])
             if "x-role" in field:
                 rows[-1] += ["yes" if field["x-recreates-replicas"] else "no", field["x-role"]]
@@ -173,9 +211,12 @@ def app_file(_):
 # Configuration.md
 
 
+def setting_rows(binaries):
+    return [line.split("\t") for line in help_pages.run(binaries / "stellar", "config", "--reference").splitlines()]
+
+
 def configuration(binaries):
-    lines = help_pages.run(binaries / "stellar", "config", "--reference").splitlines()
-    rows = sorted((line.split("\t") for line in lines), key=lambda row: row[0].lower())
+    rows = sorted(setting_rows(binaries), key=lambda row: row[0].lower())
     return {"keys": table(["Key", "Type", "Flag", "Default", "Description"], rows)}
 
 

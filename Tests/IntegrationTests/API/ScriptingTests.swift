@@ -22,7 +22,7 @@ struct ScriptingTests {
         for section in reference.split(separator: "\n## sctl ").dropFirst() {
             let command = String(section.prefix { !$0.isNewline })
             let isListing =
-                section.contains("-A, --all-apps") && command != "volumes prune" || command.hasSuffix(" list")
+                section.contains("`--all-apps`") && command != "volumes prune" || command.hasSuffix(" list")
             #expect(isListing == (Self.appListings + Self.otherListings).contains(command), "\(command)")
         }
     }
