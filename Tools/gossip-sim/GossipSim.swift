@@ -1,7 +1,7 @@
 import ArgumentParser
 import SimulatedGossip
 
-/// Runs simulated clusters: for `make sim`, `make sim-report`, and the figures in Docs/Scale.md.
+/// Runs simulated clusters: for `make sim`, `make sim-report`, and Docs/Internals/Benchmarks.md.
 @main
 struct GossipSim: ParsableCommand {
     static let configuration = CommandConfiguration(
