@@ -94,6 +94,7 @@ def declarations(source, pattern):
 
 # An option's entry in a help text, and its first long name.
 OPTION = re.compile(r"^  (?:-\w, )?(--[a-z-]+).*\n(?: {20,}.*\n)*", re.MULTILINE)
+COMMANDS = re.compile(r"^[A-Z ]*COMMANDS:\n(?:  .*\n)+", re.MULTILINE)
 # An option that this many commands describe in the same words is listed once.
 SHARED_OPTION_COUNT = 5
 
@@ -123,6 +124,15 @@ def without_options(text, is_left_out):
     return OPTION.sub(lambda option: "" if is_left_out(option) else option[0], text), names
 
 
+def command_index(text):
+    """Returns a list of links to the commands in sctl's help, with one item for each group."""
+    items = []
+    for group in COMMANDS.findall(text):
+        names = re.findall(r"^  ([a-z-]+)", group, re.MULTILINE)
+        items.append(f"- {group.partition(' COMMANDS:')[0].capitalize()}: " + ", ".join(link(name, f"sctl {name}") for name in names))
+    return "\n".join(items)
+
+
 def cli(binaries):
     texts = help_texts(binaries / "sctl") | help_texts(binaries / "stellar")
     counts = Counter(option[0] for text in texts.values() for option in OPTION.finditer(text))
@@ -132,11 +142,10 @@ def cli(binaries):
     aliases, sections = {}, []
     for path, text in texts.items():
         # A group's commands have their own sections, so only their aliases are kept from its list.
-        if len(path) > 1 and (listed := re.search(r"^SUBCOMMANDS:\n(  .*\n)+", text, re.MULTILINE)):
-            for names in re.findall(r"^  ([a-z-]+(?:, [a-z-]+)+)", listed[0], re.MULTILINE):
-                name, *others = names.split(", ")
-                aliases[(*path, name)] = f" Also: {code(others)}."
-            text = re.sub(r"^USAGE: .*<subcommand>\n", "", text.replace(listed[0], ""), flags=re.MULTILINE)
+        for names in re.findall(r"^  ([a-z-]+(?:, [a-z-]+)+)", "".join(COMMANDS.findall(text)), re.MULTILINE):
+            name, *others = names.split(", ")
+            aliases[(*path, name)] = f" Also: {code(others)}."
+        text = re.sub(r"^USAGE: .*<subcommand>\n", "", COMMANDS.sub("", text), flags=re.MULTILINE)
         text, names = without_options(text, lambda option: option[0] in shared)
         notes = names and f"Shared options: {code(names)}."
         if path == ("stellar", "server"):
@@ -146,7 +155,7 @@ def cli(binaries):
         details = re.sub(r"\n{3,}", "\n\n", re.sub(r"^OPTIONS:\n(?!  )", "", details, flags=re.MULTILINE)).strip("\n")
         summary = " ".join(summary.split()) + aliases.get(path, "")
         sections.append(blocks(" ".join(["##", *path]), summary, details and f"```text\n{details}\n```", notes))
-    return {"shared": f"```text\n{''.join(shared)}```", "commands": blocks(*sections)}
+    return {"index": command_index(texts[("sctl",)]), "shared": f"```text\n{''.join(shared)}```", "commands": blocks(*sections)}
 
 
 # AppFile.md

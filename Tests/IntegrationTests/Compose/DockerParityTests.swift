@@ -4,7 +4,7 @@ import StellarTestKit
 import Testing
 
 /// Deploys the same compose projects to Docker and to Stellar, and runs `probes/probe.py` in their containers.
-/// The results must be the table in `Docs/Concepts/Security.md`.
+/// The results must be the table in `probes/README.md`.
 @Suite(
     .tags(.needsNewest),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis),
@@ -20,7 +20,7 @@ struct DockerParityTests {
     private static let directory = Checkout.path("Tests/IntegrationTests/probes")
 
     @Test func stellarAllowsNothingMoreThanDocker() async throws {
-        let page = try String(contentsOfFile: "\(Self.directory)/../../../Docs/Concepts/Security.md", encoding: .utf8)
+        let page = try String(contentsOfFile: "\(Self.directory)/README.md", encoding: .utf8)
         let rows = page.matches(of: /\| ([^|\n]+) \| (yes|no) \| (yes|no) \|/)
         let documented = Dictionary(uniqueKeysWithValues: rows.map { (String($0.1), $0.3 == "yes") })
         let documentedForDocker = Dictionary(uniqueKeysWithValues: rows.map { (String($0.1), $0.2 == "yes") })
