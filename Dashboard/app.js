@@ -19,7 +19,7 @@ const CHARTS = [
   },
   {
     title: 'Latency',
-    series: [{ key: 'latency_p50', label: 'p50' }, { key: 'latency_p95', label: 'p95', tone: 'second' }],
+    series: [{ key: 'latency_p50_seconds', label: 'p50' }, { key: 'latency_p95_seconds', label: 'p95', tone: 'second' }],
     format: seconds => (seconds < 1 ? `${number(1000 * seconds)} ms` : `${number(seconds)} s`),
     minimum: 0.001,
   },
@@ -67,10 +67,10 @@ const scale = (service, replicas) => canChange(service) && action({
 });
 
 function rollout(app) {
-  const old = replicasOf(app).filter(replica => replica.status.former);
+  const old = replicasOf(app).filter(replica => replica.status.outdated);
   const changing = new Set(old.map(serviceOf));
   const done = replicasOf(app).filter(replica =>
-    changing.has(serviceOf(replica)) && !replica.status.former && replicaStatus(replica).tone === 'ok').length;
+    changing.has(serviceOf(replica)) && !replica.status.outdated && replicaStatus(replica).tone === 'ok').length;
   const progress = old.length ? `${count(old.length, 'replica')} left to update` : 'Waiting for the new replicas';
   return h('section.card',
     h('header', h('h2', updateLabel(app)), h('span.muted', progress)),
@@ -113,7 +113,7 @@ const serviceName = (name, image) =>
 function serviceRows(service, replicas) {
   const [app, name] = service.split('.');
   const logs = target => can('view', app) && logsLink(target);
-  const { image } = replicas.find(replica => !replica.status.former) ?? replicas[0];
+  const { image } = replicas.find(replica => !replica.status.outdated) ?? replicas[0];
   const tools = h('span.tools', scale(service, replicas.length), restart(service), logs(service));
   if (replicas.length === 1) return [[serviceName(name, image), ...replicaCells(replicas[0]), tools]];
   return [
@@ -124,9 +124,9 @@ function serviceRows(service, replicas) {
 
 /** The node, status and uptime of a replica. */
 function replicaCells(replica) {
-  const { reason, health_reason: healthReason, restarts, started_at: startedAt, former, state: phase } = replica.status;
+  const { reason, health_reason: healthReason, restarts, started_at: startedAt, outdated, state: phase } = replica.status;
   const shown = replicaStatus(replica);
-  const notes = [former && 'old version', restarts > 0 && count(restarts, 'restart'), shown.tone !== 'ok' && (healthReason ?? reason)];
+  const notes = [outdated && 'old version', restarts > 0 && count(restarts, 'restart'), shown.tone !== 'ok' && (healthReason ?? reason)];
   return [
     replica.node,
     [status(shown), h('div.note', notes.filter(Boolean).join(' · '))],

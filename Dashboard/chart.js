@@ -20,7 +20,7 @@ function roundUp(value, base) {
  * The marks' times are in seconds since 1970. The axis goes up to at least `minimum`.
  */
 export function chart({ title, series, format, minimum, base = 10 }, history, marks) {
-  const { step } = history;
+  const { step_seconds: step } = history;
   const points = history.points.map(point => ({ ...point, time: Date.parse(point.time) / 1000 }));
   const end = Math.max(Date.now() / 1000, points.at(-1)?.time ?? 0);
   const start = Math.min(points[0]?.time ?? end, end - 10 * step, ...marks.map(mark => mark.time - step));

@@ -39,7 +39,7 @@ public struct AppStatus: ClusterResult {
         /// Warnings about its volumes.
         public var volumeProblems: [String] { status["volume_problems"].strings }
         /// Whether it still runs the previous version during a rolling update.
-        public var isOutdated: Bool { status["former"].isTrue }
+        public var isOutdated: Bool { status["outdated"].isTrue }
         /// The node that it last moved from.
         public var previousNode: String? { status["moved_from"].string }
         /// Why it last moved.

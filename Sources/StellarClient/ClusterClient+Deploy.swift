@@ -136,7 +136,7 @@ extension ClusterClient {
     ) async throws -> DeployResult {
         var request = ApplicationRollbackRequest(app, to: version, allowingEmptyVolumes: allowingEmptyVolumes)
         request.allowMigratedData = allowingMigratedData
-        return try await follow(progress) { try await $0.application.rollbackStream(request, $1) }
+        return try await follow(progress) { try await $0.application.rollback(request, $1) }
     }
 
     /// Changes the number of replicas of a service, and waits until the new ones are ready.
@@ -152,7 +152,7 @@ extension ClusterClient {
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
         let request = try ApplicationScaleRequest(service, replicas: replicas)
-        return try await follow(progress) { try await $0.application.scaleStream(request, $1) }
+        return try await follow(progress) { try await $0.application.scale(request, $1) }
     }
 
     /// Starts to spread the replicas of an app, or of all apps, evenly across the nodes. Returns the moves without waiting.

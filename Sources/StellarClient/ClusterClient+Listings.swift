@@ -65,8 +65,8 @@ extension ClusterClient {
 
 /// The same listings as API messages, for any number of names. No names select the whole cluster.
 extension ClusterClient {
-    package func listReplicas(_ names: [String]) async throws -> [RuntimeService] {
-        let all = try await query { try await $0.application.list() }.flatMap(\.services)
+    package func listReplicas(_ names: [String]) async throws -> [RuntimeReplica] {
+        let all = try await query { try await $0.application.list() }.flatMap(\.replicas)
         return try await list(names, id: \.name) { _, name in
             Gathered(all.filter { name.map($0.name.isSelected) ?? true })
         }
@@ -147,7 +147,7 @@ extension ClusterClient {
         try Self.checkSyntax(of: name)
         if let selection = Selection(name), let app = try await existingApp(selection.app) {
             guard let service = selection.service else { return }
-            if app.services.contains(where: { $0.name.isSelected(by: name) }) { return }
+            if app.replicas.contains(where: { $0.name.isSelected(by: name) }) { return }
             if selection.replica == nil, app.definition.decodedSpec?.service(named: service) != nil { return }
         }
         throw StellarError(.notFound, "\(name) not found (see: \(Remedy("ls")))")

@@ -288,7 +288,7 @@ struct LogPosition {
             pastEnds = Dictionary(marks.map { ($0.key.node, $0.value.time.date) }, uniquingKeysWith: max)
         }
         return response.records.filter { record in
-            let source = LogLineJoiner.Source(replica: record.replica, node: record.node, isError: record.error)
+            let source = LogLineJoiner.Source(replica: record.replica, node: record.node, isError: record.isStderr)
             if isWidened, marks[source] == nil, let end = pastEnds[record.node], record.time.date <= end {
                 return false
             }
@@ -320,7 +320,7 @@ struct LogLineJoiner {
     mutating func add(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
         records.compactMap { record in
             var line = record
-            let source = Source(replica: record.replica, node: record.node, isError: record.error)
+            let source = Source(replica: record.replica, node: record.node, isError: record.isStderr)
             if let start = incomplete.removeValue(forKey: source) { line.text = start.text + record.text }
             line.partial = false
             guard record.partial, line.text.count < Self.longestLine else { return line }

@@ -12,7 +12,7 @@ import Testing
             let file = index.files["stellar/\(area)/v1/\(area).proto"]
             #expect(file != nil, "\(service)")
         }
-        #expect(index.file(declaring: "stellar.services.application.v1.Application.CreateStream") != nil)
+        #expect(index.file(declaring: "stellar.services.application.v1.Application.Create") != nil)
         #expect(index.file(declaring: "grpc.health.v1.Health.Watch") != nil)
         #expect(index.file(declaring: "grpc.reflection.v1.ServerReflection") != nil)
         #expect(index.file(declaring: "google.protobuf.Empty") != nil)

@@ -7,7 +7,7 @@ import Testing
 
 struct RequestCheckTests {
     private let check = RequestCheck()
-    private let create = StellarMethods.Application.createStream
+    private let create = StellarMethods.Application.create
 
     private func problem(_ request: some Message, _ method: RPCMethod? = nil) throws -> String? {
         let bytes: [UInt8] = try request.serializedBytes()

@@ -595,7 +595,7 @@ struct ReconcilerTests {
                 #expect(node.host.things.isEmpty)
                 #expect(daemon.directory.hasName("demo.web.stellar"))
                 let app = try await daemon.view.application("demo")
-                #expect(app.services.isEmpty && app.definition.decodedSpec?.services.map(\.replicas) == [0])
+                #expect(app.replicas.isEmpty && app.definition.decodedSpec?.services.map(\.replicas) == [0])
                 try await expectValue(daemon.view.why("demo").first) { $0?.contains("demo.web has 0 replicas") == true }
                 let error = await #expect(throws: AppError.self) {
                     try await daemon.apps.restarts.restart("demo") { _ in }

@@ -38,7 +38,7 @@ struct ClusterServiceTests {
                 #expect(found[3].node.reason.contains(nowhere), "\(found[3].node.reason)")
                 let now = WallClock.now()
                 #expect(abs(now - 300 - found[2].node.lastSeen.seconds) < 100)
-                #expect(found[1].health.peers.map(\.id) == ["a", "gone", "serf"])
+                #expect(found[1].health.peers == ["a", "gone", "serf"])
                 let brief = try await a.client.cluster.health(.problems)
                 #expect(brief.map(\.hasHealth) == found.map(\.hasHealth))
                 #expect(brief.prefix(2).map(\.health.problems) == [["a is not well"], ["b is not well"]])

@@ -25,7 +25,7 @@ struct LimitedLoginTests {
                 }
                 reserve.fill()
                 try disk.fill()
-                let method = StellarMethods.Application.deleteStream
+                let method = StellarMethods.Application.delete
                 let handler = RPCMethodHandler.unary(method) { (_: ApplicationDeleteRequest, _) in
                     // A container takes the released space.
                     try disk.fill()

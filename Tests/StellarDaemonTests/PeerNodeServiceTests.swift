@@ -32,7 +32,7 @@ struct PeerNodeServiceTests {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             let peer = try #require(nodes["a"]?.client.peerNode)
             let all = try await peer.health(.all)
-            #expect(all.problems == ["a is not well"] && all.peers.map(\.id) == ["b"])
+            #expect(all.problems == ["a is not well"] && all.peers == ["b"])
             let problems = try await peer.health(.problems)
             #expect(problems.problems == ["a is not well"] && problems.peers.isEmpty)
             let host = try await peer.health(.host)

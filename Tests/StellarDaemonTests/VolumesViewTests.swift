@@ -89,7 +89,7 @@ struct VolumesViewTests {
                 #expect(why.first == "demo: the state of its replica is unknown because n2 is unreachable.")
                 #expect(why.last?.contains("Wait for n2") == !isForgotten, "\(why)")
                 #expect(!why.contains { $0.contains("is rescheduled") || $0.contains("node remove --gone") }, "\(why)")
-                let status = try await nodes["n1"].view.application("demo").services[0].status
+                let status = try await nodes["n1"].view.application("demo").replicas[0].status
                 #expect(status.volumeProblems.count == 1)
                 #expect(status.reason.contains("sctl volumes reset demo.data") == isForgotten)
                 #expect(status.reason.contains("sctl volumes promote demo.data --node n3"))

@@ -53,8 +53,8 @@ import Testing
             try await nodes["n1"].apps.create(app) { _ in }
             try expectEqual(images(nodes), ["\(Self.image)@\(SimulatedHost.digest(Self.image, push: 1))"])
             let shown = try await nodes["n1"].view.application("demo")
-            #expect(Set(shown.services.map(\.imageDigest)) == [SimulatedHost.digest(Self.image, push: 1)])
-            #expect(Set(shown.services.map(\.image)) == [Self.image])
+            #expect(Set(shown.replicas.map(\.imageDigest)) == [SimulatedHost.digest(Self.image, push: 1)])
+            #expect(Set(shown.replicas.map(\.image)) == [Self.image])
         }
     }
 

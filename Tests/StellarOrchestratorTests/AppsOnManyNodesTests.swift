@@ -30,7 +30,7 @@ struct AppsOnManyNodesTests {
             #expect(log.last == ["demo.web.0": .running, "demo.web.1": .running, "demo.web.2": .running])
             #expect(Set(log.all.map(\.node)) == ["n1", "n2", "n3"])
             // The node that accepted the command knows about the other nodes' replicas immediately.
-            let seen = try await nodes["n1"].view.applications().first?.services.map(\.status.state)
+            let seen = try await nodes["n1"].view.applications().first?.replicas.map(\.status.state)
             #expect(seen == ["running", "running", "running"])
             // Any node can accept the next command.
             try await nodes["n3"].apps.delete("demo") { _ in }
@@ -184,7 +184,7 @@ struct AppsOnManyNodesTests {
             #expect(log.last["demo.web.2"] == .waiting)
             #expect(!log.words.isEmpty)
             #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.2: ") && $0.contains("n3 is down") }, "\(log.words)")
-            let seen = try await nodes["n1"].view.application("demo").services.map(\.status)
+            let seen = try await nodes["n1"].view.application("demo").replicas.map(\.status)
             #expect(seen.map(\.state) == ["running", "running", "unknown"] && seen[2].nodeStatus == "dead")
             let why = try await nodes["n1"].view.why("demo.web.2")
             #expect(why.contains { $0.hasPrefix("demo.web.2 is waiting for its node: n3 is down") }, "\(why)")

@@ -300,7 +300,7 @@ struct AppsOnNodesFaultTests {
             app.services[0].node = names[1]
             try await nodes[names[0]].apps.create(app) { _ in }
             #expect(nodes.running == [names[1]: ["demo.web.0"]])
-            let seen = try await nodes[names[0]].view.application("demo").services
+            let seen = try await nodes[names[0]].view.application("demo").replicas
             #expect(seen.map(\.status.state) == ["running"] && seen.map(\.node) == [names[1]])
             let why = try await nodes[names[0]].view.why("demo.web")
             #expect(why.contains { $0.hasPrefix("demo.web.0 on ctr-02.example.org has been running since") }, "\(why)")

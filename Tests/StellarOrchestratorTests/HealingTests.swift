@@ -45,7 +45,7 @@ struct HealingTests {
             let move = try await eventually("n1 has the move") { try desired(nodes).moves.values.first }
             #expect(move.from == "n3" && move.reason == .lost)
             try await eventually("other nodes show it") {
-                let services = try await nodes["n2"].view.application("demo").services
+                let services = try await nodes["n2"].view.application("demo").replicas
                 let status = services.first { $0.name == "demo.web.2" }?.status
                 return status?.state == "running" && status?.movedFrom == "n3" && status?.movedBecause == "lost"
             }

@@ -48,7 +48,7 @@ import Testing
             let (one, other) = (try nodes["n1"], try nodes["n3"])
             let error = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
                 let shown = try await other.view.application("demo")
-                #expect(shown.services.map(\.status.state) == ["pulling", "pulling", "pulling"])
+                #expect(shown.replicas.map(\.status.state) == ["pulling", "pulling", "pulling"])
                 try expectEqual(App(request: shown.definition), app)
                 await expectEqual(other.view.applications().map(\.name), ["demo"])
                 try await expectValue(other.view.why("demo").joined()) { $0.contains("sctl rm demo") }

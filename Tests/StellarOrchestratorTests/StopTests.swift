@@ -31,7 +31,7 @@ import Testing
             #expect(nodes.running.isEmpty)
             await expectEqual(code { try await one.apps.commands.run(.stop("demo")) { _ in } }, .failedPrecondition)
             try await nodes.exchangeAll()
-            await expectEqual(other.view.applications().first?.services.isEmpty, true)
+            await expectEqual(other.view.applications().first?.replicas.isEmpty, true)
             try await other.apps.commands.run(.start("demo.web")) { _ in }
             #expect(nodes.running.values.joined().count == 3)
             try await other.apps.commands.run(.start("demo")) { _ in }

@@ -162,15 +162,15 @@ import Testing
         service.process.env = ["A=secret"]
         service.healthCheck = HealthCheck(probe: .http(.init(port: 80, headers: secret)))
         var app = ApplicationApp()
-        app.services = [RuntimeService(service), RuntimeService(service)]
+        app.replicas = [RuntimeReplica(service), RuntimeReplica(service)]
         app.definition = ApplicationCreateRequest(App(name: "shop", services: [service]))
         try expectValue(app.serializedBytes() as [UInt8]) { $0.contains("secret".utf8) }
         try expectValue(app.withoutSecrets.serializedBytes() as [UInt8]) { !$0.contains("secret".utf8) }
-        #expect(app.withoutSecrets.services.map { $0.endpoints.map(\.host) } == [["a.test"], ["a.test"]])
+        #expect(app.withoutSecrets.replicas.map { $0.endpoints.map(\.host) } == [["a.test"], ["a.test"]])
         #expect(app.withoutSecrets.definition.decodedSpec?.services.first?.endpoints.map(\.host) == ["a.test"])
 
         // A spec that cannot be decoded cannot be redacted either.
-        app.services[0].spec += "}"
+        app.replicas[0].spec += "}"
         app.definition.spec += "}"
         try expectValue(app.withoutSecrets.serializedBytes() as [UInt8]) { !$0.contains("secret".utf8) }
     }

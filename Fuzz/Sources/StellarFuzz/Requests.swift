@@ -6,7 +6,7 @@ import StellarRPC
 
 /// Fuzzes a create request. Any request that passes the check must decode and convert without trapping.
 @Sendable func fuzzRequest(_ input: [UInt8]) {
-    let create = StellarMethods.Application.createStream
+    let create = StellarMethods.Application.create
     guard (try? RequestCheck().check(ByteBuffer(bytes: input), of: create)) != nil,
         let request = try? ApplicationCreateRequest(serializedBytes: input), let app = try? App(request: request)
     else { return }

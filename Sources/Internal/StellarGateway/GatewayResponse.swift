@@ -36,14 +36,14 @@ struct GatewayResponse: Sendable {
     }
 }
 
-/// An error, in the format of the original Stellar's gateway.
+/// The body of an error response.
 struct ErrorBody: JSONMessage {
     private let error: RPCError
 
     init(_ error: any Error) { self.error = error as? RPCError ?? RPCError(.unknown, "\(error)") }
 
     var members: KeyValuePairs<String, any JSONValue> {
-        ["error": error.message, "message": error.message, "code": Int64(error.code.rawValue)]
+        ["message": error.message, "code": Int64(error.code.rawValue)]
     }
 
     var status: Int {

@@ -62,7 +62,7 @@ extension Route {
                 $0.name = call["name"]
                 $0.replicas = UInt64(call["replicas"]) ?? 0
             }
-            return try await call.app(after: Methods.Application.scaleStream, request)
+            return try await call.app(after: Methods.Application.scale, request)
         },
         .json(
             "POST",
@@ -70,7 +70,7 @@ extension Route {
             summary: "Restarts an app, service or replica. Requires the deploy role."
         ) { call in
             let request = ApplicationRestartRequest.with { $0.name = call["name"] }
-            return try await call.app(after: Methods.Application.restartStream, request)
+            return try await call.app(after: Methods.Application.restart, request)
         },
         .json(
             "POST",
@@ -88,9 +88,9 @@ extension Route {
                 $0.version = call["version"]
             }
             return try await call.call(
-                Methods.Application.rollbackStream,
+                Methods.Application.rollback,
                 request,
-                returning: ApplicationCreateProgress.self
+                returning: ApplicationProgress.self
             ).result
         },
         .json("POST", "/v1/jobs/{name}/run", summary: "Starts a run of a job. Requires the deploy role.") { call in
@@ -261,7 +261,7 @@ extension Route {
         .json("GET", "/v1/session", summary: "Returns the token's owner and the responding node.") { $0.session },
         .json("DELETE", "/v1/session", summary: "Ends a dashboard session.") { call in
             try await call.backend.endSession(token: call.token)
-            return Outcome(name: call.owner.name, action: "logged out")
+            return Outcome(name: call.owner.name, action: "logged_out")
         },
         .json("GET", "/v1/openapi.json", summary: "Returns this OpenAPI document.") { _ in OpenAPI.document },
     ]

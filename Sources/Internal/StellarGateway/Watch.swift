@@ -84,7 +84,7 @@ extension ApplicationApp {
     /// Leaves out a time that changes every second, and would cause the whole app to be sent again.
     fileprivate var withoutLastSeen: ApplicationApp {
         var app = self
-        for index in app.services.indices { app.services[index].status.clearNodeLastSeen() }
+        for index in app.replicas.indices { app.replicas[index].status.clearNodeLastSeen() }
         return app
     }
 }

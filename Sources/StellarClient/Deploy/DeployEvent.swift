@@ -36,7 +36,7 @@ public enum DeployEvent: Sendable, Hashable {
         public var log: [String]
         package var restingState: String?
 
-        fileprivate init(_ progress: ApplicationCreateProgress, of id: ContainerID, state known: ReplicaState) {
+        fileprivate init(_ progress: ApplicationProgress, of id: ContainerID, state known: ReplicaState) {
             service = "\(id.app).\(id.service)"
             replica = id.isTemporary ? nil : id
             node = id.isTemporary ? nil : progress.node.nonEmpty
@@ -44,7 +44,7 @@ public enum DeployEvent: Sendable, Hashable {
             version = ReplicaVersion(rawValue: progress.version)
             reason = progress.message.nonEmpty
             log = progress.log
-            restingState = progress.restingState.nonEmpty
+            restingState = known == .stopped ? progress.state : nil
         }
 
         /// Creates a value, as for a test.
@@ -82,7 +82,7 @@ public enum DeployEvent: Sendable, Hashable {
         /// The number of bytes to process; 0 if it is not known.
         public var totalBytes: Int64
 
-        fileprivate init(_ progress: ApplicationCreateProgress, state known: PullState) {
+        fileprivate init(_ progress: ApplicationProgress, state known: PullState) {
             replica = ContainerID(progress.replica)
             image = progress.image
             node = progress.node
@@ -112,10 +112,10 @@ public enum DeployEvent: Sendable, Hashable {
         }
     }
 
-    init?(_ progress: ApplicationCreateProgress) {
+    init?(_ progress: ApplicationProgress) {
         if let state = PullState(rawValue: progress.layerStatus) {
             self = .pull(Pull(progress, state: state))
-        } else if let id = ContainerID(progress.replica), let state = ReplicaState(rawValue: progress.state) {
+        } else if let id = ContainerID(progress.replica), let state = ReplicaState(apiWord: progress.state) {
             self = .status(Status(progress, of: id, state: state))
         } else {
             guard !progress.message.isEmpty else { return nil }

@@ -498,7 +498,7 @@ public struct Deployment: Sendable {
                 try await DeployFollower(client: client, app: name, clock: ContinuousClock())
                     .run(request, progress: progress)
             } else {
-                try await client.follow(progress) { try await $0.application.create(request, progress: $1) }
+                try await client.follow(progress) { try await $0.application.create(request, $1) }
             }
         if let services = selection.services {
             result.urls.removeAll { url in !services.contains { url.service == "\(name).\($0)" } }

@@ -36,7 +36,7 @@ struct Promotion: Sendable {
         }
         commit = Provenance(running.definition.provenance)?.commit
         for (index, service) in app.services.enumerated() {
-            let digest = running.services.first { ContainerID($0.name)?.service == service.name }?.imageDigest.nonEmpty
+            let digest = running.replicas.first { ContainerID($0.name)?.service == service.name }?.imageDigest.nonEmpty
             let tested = spec.service(named: service.name).flatMap { ImageReference($0.image) }
             guard let tested, let digest else {
                 guard service.build != nil else { continue }

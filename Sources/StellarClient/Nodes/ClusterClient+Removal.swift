@@ -232,7 +232,7 @@ extension ClusterClient {
     }
 
     private func apps(on node: String) async throws -> [String] {
-        try await query { try await $0.application.list() }.filter { $0.services.contains { $0.node == node } }.map(
+        try await query { try await $0.application.list() }.filter { $0.replicas.contains { $0.node == node } }.map(
             \.name
         )
     }

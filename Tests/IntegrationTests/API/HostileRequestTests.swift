@@ -74,7 +74,7 @@ struct HostileRequestTests {
         try await with { host, client, _ in
             let daemon = try #require(host.daemon)
             let before = try daemon.kilobytes("VmRSS")
-            let method = StellarMethods.Application.createStream
+            let method = StellarMethods.Application.create
             let request = ByteBuffer(repeating: 1, count: 1_000_000)
             let limit = RPCServerLimits().maxTotalBufferedBytes
             // Each client stays below the per-connection limit, but together they send twice the total limit.

@@ -115,7 +115,7 @@ struct RawClientTests {
             try await withClient(host) { client in
                 for id in ["../../etc", "", "a/b", String(repeating: "a", count: 77)] {
                     let error = await #expect(throws: RPCError.self) {
-                        _ = try await client.network.allocateIP(id: id, subnet: "", node: "")
+                        _ = try await client.network.allocateIP(.with { $0.id = id })
                     }
                     #expect(error?.code == .invalidArgument, "\(id)")
                 }
@@ -136,8 +136,8 @@ struct RawClientTests {
             try await withClient(host) { client in
                 let garbage = ByteBuffer(bytes: [0x0A, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F])
                 for method in [
-                    StellarMethods.Application.createStream, StellarMethods.Application.deleteStream,
-                    StellarMethods.Application.get, StellarMethods.Application.restartStream,
+                    StellarMethods.Application.create, StellarMethods.Application.delete,
+                    StellarMethods.Application.get, StellarMethods.Application.restart,
                     StellarMethods.Images.pull, StellarMethods.Nameserver.create, StellarMethods.Network.allocateIP,
                 ] {
                     let error = await #expect(throws: RPCError.self, "\(method)") {

@@ -125,7 +125,7 @@ struct DeployRoleTests {
             try await expectSharedChangesNeedAnAdmin(for: limited, image: image)
 
             // Try every method of the role, so that new ones are covered too. Only these may act on a privileged app.
-            let harmless = ["Restart", "RestartStream", "ScaleStream", "StopStream", "StartStream", "Plan"]
+            let harmless = ["Restart", "Scale", "Stop", "Start", "Plan"]
             let methods = try ExtremeRequests().methods.map(\.method).filter {
                 MethodAccess.needed(for: $0) == .role(.deploy)
             }

@@ -134,7 +134,7 @@ struct RolloutTests {
             async let created = first.run("apps", "create", "-f", file)
             try await eventually("a replica has the new version") {
                 let status = try await second.sctl("apps", "inspect", "shop", "-o", "json")
-                let isMixed = status.contains(#""former": true"#) && status.contains(#""former": false"#)
+                let isMixed = status.contains(#""outdated": true"#) && status.contains(#""outdated": false"#)
                 return try await isUpdating(on: second) && isMixed
             }
             first.kill()

@@ -115,7 +115,7 @@ struct MonitoringTests {
         }
         try await expectValue(call("/v1/apps/shop/restart", token: other, "-X", "POST")) { $0.hasSuffix("403") }
         try await expectValue(call("/v1/apps/shop/restart", token: admin, "-X", "POST")) { $0.hasSuffix("200") }
-        try await eventually("the call is logged") { node.logs("RestartStream", "admin ops") }
+        try await eventually("the call is logged") { node.logs("Restart", "admin ops") }
 
         // Revoking a token also ends its streams.
         try await expectValue(node.sctl("access", "list")) { $0.contains("ops") }

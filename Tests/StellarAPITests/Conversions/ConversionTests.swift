@@ -48,7 +48,7 @@ import Testing
         try expectEqual(App(request: ApplicationCreateRequest(serializedBytes: bytes)), app)
         for service in app.services {
             #expect(ServiceExtension.decode(ServiceExtension.encode(service)) == service)
-            #expect(RuntimeService(service).decodedSpec == service)
+            #expect(RuntimeReplica(service).decodedSpec == service)
             #expect(ServiceExtension.encode(service) == ServiceExtension.encode(service))
         }
     }
@@ -89,7 +89,7 @@ import Testing
     }
 
     @Test func endpointsHaveTheirSchemeAndPath() throws {
-        let endpoints = RuntimeService(try AppFile.parse(Self.file).services[0]).endpoints
+        let endpoints = RuntimeReplica(try AppFile.parse(Self.file).services[0]).endpoints
         #expect(
             endpoints.map { $0.url(at: nil) } == [
                 "https://shop.example.com/", "http://shop.example.com/api/", nil, nil,

@@ -15,8 +15,8 @@ struct CreateTests {
         #"{"name": "example", "services": [{"name": "redis", "image": "docker.io/library/redis:alpine"}]}"#
     private static let hint = "Deployed example\n"
 
-    private static func progress(_ change: (inout ApplicationCreateProgress) -> Void) -> ApplicationCreateProgress {
-        var progress = ApplicationCreateProgress()
+    private static func progress(_ change: (inout ApplicationProgress) -> Void) -> ApplicationProgress {
+        var progress = ApplicationProgress()
         progress.replica = "example.redis.0"
         change(&progress)
         return progress
@@ -26,7 +26,7 @@ struct CreateTests {
     func plain() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     for state in ["pulling", "creating", "running"] {
                         try await writer.send(Self.progress { $0.state = state })
                     }
@@ -42,7 +42,7 @@ struct CreateTests {
             let request = try #require(daemon.requests.first)
             #expect(
                 request.hasPrefix(
-                    #"CreateStream: name: "example" spec: "{\"name\":\"example\",\"services\":[{\"name\":\"redis\","#
+                    #"Create: name: "example" spec: "{\"name\":\"example\",\"services\":[{\"name\":\"redis\","#
                         + #"\"image\":\"docker.io/library/redis:alpine\""#
                 )
             )
@@ -58,7 +58,7 @@ struct CreateTests {
     func result() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     try await writer.send(Self.progress { $0.state = "running" })
                     try await writer.send(.with { ($0.result.app, $0.result.outcome) = ("example", .succeeded) })
                 }
@@ -74,7 +74,7 @@ struct CreateTests {
     func waiting() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     try await writer.send(
                         Self.progress { ($0.state, $0.message) = ("waiting", "it waits for n2: n2 is dead") }
                     )
@@ -94,7 +94,7 @@ struct CreateTests {
     func failure(_ terminal: TerminalSize?) async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     try await writer.send(
                         Self.progress {
                             $0.state = "failed"
@@ -123,7 +123,7 @@ struct CreateTests {
     func terminal() async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     try await writer.send(Self.progress { $0.state = "running" })
                     try await writer.send(.with { $0.message = "Deployed example" })
                 }
@@ -148,7 +148,7 @@ struct CreateTests {
                     try FileManager.default.removeItem(atPath: socket.withLock { $0 })
                     throw RPCError(.notFound, "no such app")
                 },
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                     try await writer.send(Self.progress { $0.state = "creating" })
                     throw RPCError(.unavailable, "the server is shutting down")
                 },
@@ -161,7 +161,7 @@ struct CreateTests {
                 transcript.error.contains("daemon is restarting")
                     && transcript.error.contains("To check: sctl why example")
             )
-            #expect(daemon.requests.map { $0.prefix { $0 != ":" } } == ["Get", "CreateStream"])
+            #expect(daemon.requests.map { $0.prefix { $0 != ":" } } == ["Get", "Create"])
         }
     }
 

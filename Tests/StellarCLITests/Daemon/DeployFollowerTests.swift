@@ -34,13 +34,13 @@ struct DeployFollowerTests {
         }
 
         var app: ApplicationApp {
-            var service = RuntimeService()
+            var service = RuntimeReplica()
             service.name = "shop.web.0"
             service.status.state = replica
             service.status.nodeStatus = node
             var app = ApplicationApp()
             app.version = current
-            app.services = [service]
+            app.replicas = [service]
             app.updating = isWaiting
             app.waitingForNode = isWaiting
             if let failure {
@@ -67,8 +67,8 @@ struct DeployFollowerTests {
     func reportsTheOutcomeWithoutDeployingAgain(ending: Ending) async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
-                    try await writer.send(ApplicationCreateProgress.with { $0.version = "new" })
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
+                    try await writer.send(ApplicationProgress.with { $0.version = "new" })
                     throw RPCError(.unavailable, "lost")
                 },
                 daemon.unary(StellarMethods.Application.history) { (_: ApplicationHistoryRequest) in
@@ -98,7 +98,7 @@ struct DeployFollowerTests {
             #expect(outcome == ending.outcome)
             // Two queries find the update running. An outcome that may change is then queried each second, for 30 seconds.
             let queries = ["lost", "waiting_for_node"].contains(ending.outcome) ? 33 : 3
-            #expect(daemon.calls(of: "CreateStream") == 1 && daemon.calls(of: "Get") == queries, "\(daemon.requests)")
+            #expect(daemon.calls(of: "Create") == 1 && daemon.calls(of: "Get") == queries, "\(daemon.requests)")
         }
     }
 }

@@ -73,9 +73,9 @@ struct ProcessTests {
         let file = #"{"name": "example", "services": [{"name": "web", "image": "docker.io/library/nginx:1"}]}"#
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) {
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) {
                     try await $0.send(
-                        ApplicationCreateProgress.with {
+                        ApplicationProgress.with {
                             $0.replica = "example.web.0"; $0.state = "pulling"
                         }
                     )

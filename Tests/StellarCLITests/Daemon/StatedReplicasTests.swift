@@ -34,8 +34,8 @@ struct StatedReplicasTests {
                 daemon.unary(StellarMethods.Application.plan) { (_: ApplicationPlanRequest) in
                     ApplicationPlanResponse.with { $0.warnings = [Self.warning] }
                 },
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
-                    var progress = ApplicationCreateProgress()
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
+                    var progress = ApplicationProgress()
                     progress.result.outcome = .succeeded
                     progress.result.warnings = [Self.warning]
                     try await writer.send(progress)

@@ -14,8 +14,8 @@ struct VerbTests {
     @Test(
         "Verbs without a table: their requests and their output",
         arguments: [
-            (["apps", "delete", "example.redis"], #"DeleteStream: name: "example.redis""#, "example.redis deleted\n"),
-            (["apps", "restart", "example"], #"RestartStream: name: "example""#, ""),
+            (["apps", "delete", "example.redis"], #"Delete: name: "example.redis""#, "example.redis deleted\n"),
+            (["apps", "restart", "example"], #"Restart: name: "example""#, ""),
             (["images", "delete", "r/x:1"], #"Delete: name: "r/x:1""#, "r/x:1 deleted\n"),
             (
                 ["nameserver", "delete", "db.stellar", "-t", "txt"], #"Delete: type: TXT name: "db.stellar""#,
@@ -31,8 +31,8 @@ struct VerbTests {
     func commands(_ arguments: [String], _ request: String, _ out: String) async throws {
         try await ScriptedDaemon.with { daemon in
             [
-                daemon.accepts(StellarMethods.Application.deleteStream, ApplicationDeleteRequest.self),
-                daemon.accepts(StellarMethods.Application.restartStream, ApplicationRestartRequest.self),
+                daemon.accepts(StellarMethods.Application.delete, ApplicationDeleteRequest.self),
+                daemon.accepts(StellarMethods.Application.restart, ApplicationRestartRequest.self),
                 daemon.accepts(StellarMethods.Images.delete, ImagesDeleteRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.create, NameserverCreateRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.delete, NameserverDeleteRequest.self),
@@ -59,7 +59,7 @@ struct VerbTests {
                 daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) in
                     ApplicationGetResponse.with {
                         $0.application.name = "example"
-                        $0.application.services = [RuntimeService.with { $0.name = "example.web.0" }]
+                        $0.application.replicas = [RuntimeReplica.with { $0.name = "example.web.0" }]
                         $0.application.definition = ApplicationCreateRequest(app)
                     }
                 }

@@ -45,7 +45,7 @@ struct JSONMessageTests {
 
     @Test("A container has protocol names, labels as an object, and empty lists")
     func container() {
-        let service = RuntimeService.with {
+        let service = RuntimeReplica.with {
             ($0.name, $0.labels) = ("shop.web.0", ["tier=front", "plain", "a=b=c"])
             $0.endpoints = [
                 .with { ($0.service, $0.protocol, $0.host, $0.port) = ("http", .http, "shop.example.org", 80) }
@@ -98,14 +98,14 @@ struct JSONMessageTests {
     func everyErrorIsJSON(arguments: [String], expected: SctlExit) async {
         let transcript = Transcript()
         let status = await SctlMain.run(arguments: ["-o", "json"] + arguments, console: transcript.console)
-        #expect(status == expected && transcript.error.hasPrefix(#"{"error":"#), "\(transcript.error)")
+        #expect(status == expected && transcript.error.hasPrefix(#"{"message":"#), "\(transcript.error)")
     }
 
     @Test("An error has its code and the exit status")
     func failure() {
         let failure = Failure(RPCError(.notFound, "application x not found"))
         let text =
-            #"{"error":"applicationxnotfound","message":"applicationxnotfound","code":5,"notes":[],"exit_code":4}"#
+            #"{"message":"applicationxnotfound","code":5,"notes":[],"exit_code":4}"#
         #expect(JSONNode(failure.json).text(indented: false).filter { $0 != " " } == text)
     }
 }

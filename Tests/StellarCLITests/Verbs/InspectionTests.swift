@@ -7,8 +7,8 @@ import Testing
 
 @Suite("apps inspect")
 struct InspectionTests {
-    static func container(_ name: String, _ change: (inout RuntimeService) -> Void = { _ in }) -> RuntimeService {
-        var service = RuntimeService.with {
+    static func container(_ name: String, _ change: (inout RuntimeReplica) -> Void = { _ in }) -> RuntimeReplica {
+        var service = RuntimeReplica.with {
             $0.name = name
             $0.image = "docker.io/library/redis:alpine"
             $0.runtime = "io.containerd.runtime.v1.linux"
@@ -26,7 +26,7 @@ struct InspectionTests {
     func readme() {
         let app = ApplicationApp.with {
             $0.name = "example"
-            $0.services = [Self.container("example.redis")]
+            $0.replicas = [Self.container("example.redis")]
         }
         #expect(
             ApplicationInspection(app).text == """
@@ -51,28 +51,30 @@ struct InspectionTests {
     func atRest() {
         var app = ApplicationApp()
         #expect(app.statusSummary == "stopped")
-        app.services = [Self.container("job.main.0") { ($0.status.state, $0.status.nodeStatus) = ("stopped", "alive") }]
+        app.replicas = [
+            Self.container("job.main.0") { ($0.status.state, $0.status.nodeStatus) = ("completed", "alive") }
+        ]
         #expect(app.statusSummary == "completed")
-        app.services.append(
+        app.replicas.append(
             Self.container("job.web.0") { ($0.status.state, $0.status.nodeStatus) = ("running", "alive") }
         )
         #expect(app.statusSummary == "running")
-        app.services[1].status.health = "unhealthy"
+        app.replicas[1].status.health = "unhealthy"
         #expect(app.statusSummary == "0 of 1 ready, 1 unhealthy")
     }
 
     @Test func aFailedJobIsNotCountedAsAReplica() throws {
         var app = ApplicationApp()
-        app.services = [Self.container("shop.sync.0") { ($0.status.state, $0.isJob) = ("failed", true) }]
+        app.replicas = [Self.container("shop.sync.0") { ($0.status.state, $0.isJob) = ("failed", true) }]
         #expect(app.statusSummary == "idle, 1 job failed")
-        app.services.append(Self.container("shop.web.0") { $0.status.state = "running" })
+        app.replicas.append(Self.container("shop.web.0") { $0.status.state = "running" })
         #expect(app.statusSummary == "running, 1 job failed")
     }
 
     @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])
     func urlIncludesProxyPort(port: UInt32, url: String) {
         let endpoint = RuntimeEndpoint.with { ($0.protocol, $0.host) = (.http, "shop.test") }
-        let app = ApplicationApp.with { $0.services = [Self.container("shop.web.0") { $0.endpoints = [endpoint] }] }
+        let app = ApplicationApp.with { $0.replicas = [Self.container("shop.web.0") { $0.endpoints = [endpoint] }] }
         #expect(ApplicationInspection(app, proxy: .with { $0.httpPort = port }).text.contains("- \(url)\n"))
     }
 
@@ -81,7 +83,7 @@ struct InspectionTests {
         let app = ApplicationApp.with {
             $0.name = "example"
             $0.labels = ["team=shop"]
-            $0.services = [10, 2].map { number in
+            $0.replicas = [10, 2].map { number in
                 Self.container("example.redis.\(number)") {
                     $0.labels += ["env=prod", "stellar.io/restart=true"]
                     $0.endpoints = [
@@ -142,7 +144,7 @@ struct InspectionTests {
         let apps = [
             ApplicationApp.with {
                 $0.name = "web"
-                $0.services = [
+                $0.replicas = [
                     Self.container("web.a.0") { $0.status.state = "running" },
                     Self.container("web.a.1") { $0.status.state = "restarting" },
                     Self.container("web.a.2") {
@@ -155,7 +157,7 @@ struct InspectionTests {
             },
             ApplicationApp.with {
                 $0.name = "example"
-                $0.services = [
+                $0.replicas = [
                     Self.container("example.redis.0") {
                         $0.status.state = "running"
                         $0.status.nodeStatus = "alive"

@@ -18,7 +18,7 @@ struct LogVerbTests {
         error: Bool = false
     ) -> ReplicaLogRecord {
         .with { record in
-            (record.replica, record.node, record.partial, record.error) = (replica, "ctr-00", partial, error)
+            (record.replica, record.node, record.partial, record.isStderr) = (replica, "ctr-00", partial, error)
             record.text = .init(text.utf8)
             record.time.seconds = 1_798_000_000
         }
@@ -91,7 +91,7 @@ struct LogVerbTests {
 
     @Test("A replica on an unavailable node has an unknown state")
     func replicas() {
-        let up = RuntimeService.with { service in
+        let up = RuntimeReplica.with { service in
             (service.name, service.node, service.image) = ("a.b.0", "ctr-00", "img")
             (service.status.state, service.status.address, service.status.nodeStatus) = (
                 "running", "172.16.0.2", "alive"

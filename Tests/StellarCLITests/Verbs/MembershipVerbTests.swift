@@ -116,7 +116,7 @@ struct MembershipVerbTests {
         func app(_ name: String, on node: String) -> ApplicationApp {
             .with { app in
                 app.name = name
-                app.services = [.with { ($0.name, $0.node) = ("\(name).web.0", node) }]
+                app.replicas = [.with { ($0.name, $0.node) = ("\(name).web.0", node) }]
                 app.definition = .init(App(name: name, services: [Service(name: "web", image: "web", node: node)]))
             }
         }
@@ -135,8 +135,8 @@ struct MembershipVerbTests {
                     (request: ApplicationGetRequest) -> ApplicationGetResponse in
                     .with { $0.application = apps.first { $0.name == request.name } ?? .init() }
                 },
-                daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) {
-                    (_: RPCResponseWriter<ApplicationCreateProgress>) in
+                daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) {
+                    (_: RPCResponseWriter<ApplicationProgress>) in
                     if daemon.requests.last?.contains(#"name: "bad""#) == true {
                         throw RPCError(.failedPrecondition, "no node has room")
                     }
@@ -149,10 +149,10 @@ struct MembershipVerbTests {
                 .notRunning
             )
             #expect(
-                daemon.requests.filter { $0.hasPrefix("CreateStream:") }
+                daemon.requests.filter { $0.hasPrefix("Create:") }
                     == ["bad", "good"].map {
-                        #"CreateStream: name: "\#($0)" keep_images: true spec: "{\"name\":\"\#($0)\",\"services\":"#
-                            + #"[{\"name\":\"web\",\"image\":\"docker.io/library/web:latest\",\"replicas\":1}]}""#
+                        #"Create: name: "\#($0)" spec: "{\"name\":\"\#($0)\",\"services\":"#
+                            + #"[{\"name\":\"web\",\"image\":\"docker.io/library/web:latest\",\"replicas\":1}]}" keep_images: true"#
                     }
             )
             #expect(transcript.error.contains("bad: no node has room"), "\(transcript.error)")

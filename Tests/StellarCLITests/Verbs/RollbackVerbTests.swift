@@ -25,8 +25,8 @@ struct RollbackVerbTests {
                 daemon.unary(StellarMethods.Application.plan) { (request: ApplicationPlanRequest) in
                     ApplicationPlanResponse.with { $0.migrationRisk = request.rollback.name == "shop" ? risk : "" }
                 },
-                daemon.streaming(StellarMethods.Application.rollbackStream, ApplicationRollbackRequest.self) {
-                    (_: RPCResponseWriter<ApplicationCreateProgress>) in
+                daemon.streaming(StellarMethods.Application.rollback, ApplicationRollbackRequest.self) {
+                    (_: RPCResponseWriter<ApplicationProgress>) in
                 },
                 daemon.streaming(StellarMethods.Backups.planRestore, BackupRestoreRequest.self) {
                     (_: RPCResponseWriter<BackupEvent>) in
@@ -36,14 +36,14 @@ struct RollbackVerbTests {
         } _: { address, daemon in
             let console = run.transcript.console
             run.status = await SctlMain.run(arguments: ["-a", address, "rollback", "shop"] + options, console: console)
-            run.rollbacks = daemon.requests.filter { $0.hasPrefix("RollbackStream") }
+            run.rollbacks = daemon.requests.filter { $0.hasPrefix("Rollback") }
         }
         return run
     }
 
     @Test func aRollbackWithoutARiskNeitherAsksNorConsents() async throws {
         let run = try await rollBack(risk: "")
-        #expect(run.status == .ok && run.rollbacks == [#"RollbackStream: name: "shop""#])
+        #expect(run.status == .ok && run.rollbacks == [#"Rollback: name: "shop""#])
     }
 
     @Test(arguments: [false, true])
@@ -57,7 +57,7 @@ struct RollbackVerbTests {
     @Test func consentIsPassedOn() async throws {
         let run = try await rollBack("--yes")
         #expect(run.status == .ok && run.transcript.error.contains(Self.risk))
-        #expect(run.rollbacks == [#"RollbackStream: name: "shop" allow_migrated_data: true"#])
+        #expect(run.rollbacks == [#"Rollback: name: "shop" allow_migrated_data: true"#])
     }
 
     @Test func aDryRunReportsTheRisk() async throws {

@@ -18,8 +18,8 @@ struct StatusVerbTests {
         .with {
             ($0.node.id, $0.node.status) = ("b", "alive")
             $0.node.lastSeen.seconds = 1000
-            ($0.store.entries, $0.store.clock) = (10, "this node's clock is 2 minutes behind that of a")
-            $0.store.exchange = "cannot sync the store"
+            ($0.store.entries, $0.store.clockProblem) = (10, "this node's clock is 2 minutes behind that of a")
+            $0.store.syncError = "cannot sync the store"
             $0.store.quarantined = [
                 .with {
                     ($0.bucket, $0.key, $0.origin) = ("records", "x.example", "c")
@@ -29,7 +29,7 @@ struct StatusVerbTests {
             $0.behind = [
                 .with {
                     $0.origin = "a"
-                    ($0.has.seconds, $0.newest.seconds) = (990, 994)
+                    ($0.received.seconds, $0.newest.seconds) = (990, 994)
                 },
                 .with {
                     $0.origin = "c"
@@ -83,8 +83,8 @@ struct StatusVerbTests {
         let node = ClusterNodeStatus.with {
             $0.store.entries = .max
             $0.behind = [
-                .with { ($0.has.seconds, $0.newest.seconds) = (.min, .max) },
-                .with { ($0.has.seconds, $0.newest.seconds) = (.max, .min) },
+                .with { ($0.received.seconds, $0.newest.seconds) = (.min, .max) },
+                .with { ($0.received.seconds, $0.newest.seconds) = (.max, .min) },
             ]
         }
         #expect(!ClusterStatus.table([node], now: .max).isEmpty)

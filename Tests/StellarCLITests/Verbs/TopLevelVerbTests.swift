@@ -24,10 +24,10 @@ struct TopLevelVerbTests {
         let shop = ApplicationApp.with {
             $0.name = "shop"
             $0.version = 3
-            $0.services = ["shop.web.0", "shop.web.1", "shop.job.0"].map { name in
+            $0.replicas = ["shop.web.0", "shop.web.1", "shop.job.0"].map { name in
                 .with {
                     $0.name = name
-                    $0.status.state = name == "shop.job.0" ? "stopped" : "running"
+                    $0.status.state = name == "shop.job.0" ? "completed" : "running"
                 }
             }
         }
@@ -44,9 +44,9 @@ struct TopLevelVerbTests {
                     daemon.unary(StellarMethods.Application.list) { (_: ApplicationListRequest) in
                         ApplicationListResponse.with { $0.applications = [shop] }
                     },
-                    daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
+                    daemon.streaming(StellarMethods.Application.create, ApplicationCreateRequest.self) { writer in
                         try await writer.send(
-                            ApplicationCreateProgress.with {
+                            ApplicationProgress.with {
                                 $0.replica = "shop.job.0"
                                 $0.state = "running"
                                 $0.log = ["migrated"]
@@ -102,7 +102,7 @@ struct TopLevelVerbTests {
         try await withDaemon { address, daemon in
             let transcript = Transcript(input: Self.file.replacing("name: shop", with: "name: \(app)"))
             await expectEqual(transcript.sctl("-a", address, "deploy", "-f", "-", "--if-version", version), status)
-            #expect(daemon.requests.contains { $0.hasPrefix("CreateStream") } == (status == .ok))
+            #expect(daemon.requests.contains { $0.hasPrefix("Create") } == (status == .ok))
         }
     }
 
@@ -136,12 +136,12 @@ struct TopLevelVerbTests {
         }
     }
 
-    @Test(arguments: [("scheduled", "scheduled"), ("idle", "idle"), ("", "completed")])
-    func namesTheStateOfAJob(_ restingState: String, _ expected: String) {
-        var job = RuntimeService()
-        job.status.state = "stopped"
-        job.status.restingState = restingState
-        #expect(ApplicationApp.with { $0.services = [job] }.statusSummary == expected)
+    @Test(arguments: ["scheduled", "idle", "completed"])
+    func namesTheStateOfAJob(_ state: String) {
+        var job = RuntimeReplica()
+        job.status.state = state
+        #expect(job.status.replicaState == .stopped)
+        #expect(ApplicationApp.with { $0.replicas = [job] }.statusSummary == state)
     }
 
     @Test(arguments: ["scheduled", "idle", nil])

@@ -170,7 +170,7 @@ struct VolumeVerbTests {
     @Test func psAndAppsListNameASharedVolumeOnce() async throws {
         var app = ApplicationApp()
         app.name = "shop"
-        app.services = ["shop.db.0", "shop.web.0"].map { name in
+        app.replicas = ["shop.db.0", "shop.web.0"].map { name in
             .with {
                 $0.name = name
                 $0.status.volumeProblems = [Self.problem]
@@ -251,8 +251,8 @@ struct VolumeVerbTests {
             [
                 daemon.unary(StellarMethods.Application.plan) { (_: ApplicationPlanRequest) in ApplicationPlanResponse()
                 },
-                daemon.streaming(StellarMethods.Application.rollbackStream, ApplicationRollbackRequest.self) {
-                    (_: RPCResponseWriter<ApplicationCreateProgress>) in
+                daemon.streaming(StellarMethods.Application.rollback, ApplicationRollbackRequest.self) {
+                    (_: RPCResponseWriter<ApplicationProgress>) in
                 },
             ]
         } _: { address, daemon in

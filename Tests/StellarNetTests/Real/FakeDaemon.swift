@@ -27,10 +27,7 @@ final class FakeDaemon: Sendable {
                 },
                 .unary("AllocateIP") { (request: NetworkAllocateIPRequest, _) in
                     let address = try pool.allocate(request.id)
-                    return NetworkAllocateIPResponse.with {
-                        $0.ip = address.description
-                        $0.node = request.node
-                    }
+                    return NetworkAllocateIPResponse.with { $0.ip = address.description }
                 },
                 .unary("GetIP") { (request: NetworkGetIPRequest, _) in
                     let address = pool.address(of: request.id)

@@ -300,8 +300,8 @@ def reflection(channel):
 
         for file in files:
             add(file.name)
-        create = pool.FindServiceByName("stellar.services.application.v1.Application").FindMethodByName("CreateStream")
-        check(create.output_type.full_name == "stellar.services.application.v1.CreateProgress")
+        create = pool.FindServiceByName("stellar.services.application.v1.Application").FindMethodByName("Create")
+        check(create.output_type.full_name == "stellar.services.application.v1.Progress")
         check(pool.FindMessageTypeByName("grpc.health.v1.HealthCheckRequest") is not None)
         check([a.error_response.error_code for a in answers[3:]] == [5, 5], answers[3:])
 

@@ -293,7 +293,7 @@ extension ClusterSimulation {
             result.machines = await daemon.reconciler.machines
             result.addresses = await daemon.addresses.ids(node: self.node(index).id)
             for app in await daemon.view.applications() {
-                for service in app.services where SimulatedHost.canPull(service.image) {
+                for service in app.replicas where SimulatedHost.canPull(service.image) {
                     let (state, health) = (service.status.state, service.status.health)
                     result.states[service.name] = ["", "healthy"].contains(health) ? state : "\(state), \(health)"
                 }

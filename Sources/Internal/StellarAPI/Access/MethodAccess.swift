@@ -37,7 +37,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Cluster.nodes,
             Methods.Cluster.health, Methods.Cluster.peers, Methods.Cluster.roundTrips, Methods.Cluster.status,
             Methods.Cluster.converge, Methods.Cluster.quarantine,
-            Methods.Nameserver.lookup, Methods.Nameserver.list, Methods.Nameserver.ask,
+            Methods.Nameserver.lookup, Methods.Nameserver.list, Methods.Nameserver.resolve,
             Methods.Network.getSubnet, Methods.Network.getIP,
             Methods.Network.overview, Methods.Network.ports,
             Methods.Proxy.backends, Methods.Proxy.certificates, Methods.Proxy.status,
@@ -56,10 +56,10 @@ public enum MethodAccess: Sendable, Hashable {
     private static let deploy: [RPCMethod] = {
         typealias Methods = StellarMethods
         return [
-            Methods.Application.createStream,
-            Methods.Application.deleteStream, Methods.Application.restartStream,
-            Methods.Application.scaleStream, Methods.Application.stopStream,
-            Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
+            Methods.Application.create,
+            Methods.Application.delete, Methods.Application.restart,
+            Methods.Application.scale, Methods.Application.stop,
+            Methods.Application.start, Methods.Application.rollback, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward, Methods.Jobs.start,
             Methods.Secrets.set, Methods.Secrets.delete, Methods.Images.push, Methods.Images.versions,
             Methods.Images.lookUp,

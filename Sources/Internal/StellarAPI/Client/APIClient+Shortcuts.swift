@@ -42,34 +42,29 @@ extension APIClient.Access {
 
 extension APIClient.Application {
     /// A callback that receives each progress update of a command.
-    public typealias Progress = (ApplicationCreateProgress) async throws -> Void
-
-    /// Creates or updates an app, and reports progress.
-    public func create(_ request: ApplicationCreateRequest, progress: Progress) async throws {
-        try await createStream(request, progress)
-    }
+    public typealias Progress = (ApplicationProgress) async throws -> Void
 
     /// Deletes an `app`, `app.service` or `app.service.replica`, and reports progress.
     public func delete(_ name: String, progress: Progress) async throws {
-        try await deleteStream(.with { $0.name = name }, progress)
+        try await delete(.with { $0.name = name }, progress)
     }
 
     /// Stops all replicas of an `app` or `app.service`.
     public func stop(_ name: String, progress: Progress) async throws {
-        try await stopStream(.with { $0.name = name }, progress)
+        try await stop(.with { $0.name = name }, progress)
     }
 
     /// Starts a stopped `app` or `app.service` with its previous number of replicas.
     public func start(_ name: String, progress: Progress) async throws {
-        try await startStream(.with { $0.name = name }, progress)
+        try await start(.with { $0.name = name }, progress)
     }
 
     /// Restarts an `app`, `app.service` or `app.service.replica`, and reports progress.
     public func restart(_ name: String, progress: Progress) async throws {
-        try await restartStream(.with { $0.name = name }, progress)
+        try await restart(.with { $0.name = name }, progress)
     }
 
-    /// Lists all apps, sorted by name. Each has one `RuntimeService` per replica.
+    /// Lists all apps, sorted by name. Each has one `RuntimeReplica` per replica.
     public func list() async throws -> [ApplicationApp] { try await list(.init()).applications }
 
     /// Returns the app with this exact name.
@@ -138,8 +133,9 @@ extension APIClient.Nameserver {
     public func list() async throws -> [NameserverRecord] { try await list(.init()).records }
 
     /// Resolves a name as a container of `app` would, or as the host would if `app` is empty.
-    public func ask(_ name: String, type: String = "A", app: String = "") async throws -> NameserverAskResponse {
-        try await ask(.with { ($0.name, $0.type, $0.app) = (name, type, app) })
+    public func resolve(_ name: String, type: String = "A", app: String = "") async throws -> NameserverResolveResponse
+    {
+        try await resolve(.with { ($0.name, $0.type, $0.app) = (name, type, app) })
     }
 
     /// Replaces the records of a name.
@@ -154,24 +150,6 @@ extension APIClient.Nameserver {
 }
 
 extension APIClient.Network {
-    /// Returns a node's subnet in CIDR notation, or an empty string.
-    public func subnet(node: String) async throws -> String { try await getSubnet(.with { $0.node = node }).subnetCidr }
-
-    /// Allocates a container's IPv4 address. The same node and id always get the same address.
-    public func allocateIP(id: String, subnet: String, node: String) async throws -> String {
-        try await allocateIP(.with { ($0.id, $0.subnetCidr, $0.node) = (id, subnet, node) }).ip
-    }
-
-    /// Returns a container's IPv4 address, or an empty string.
-    public func ip(id: String, node: String) async throws -> String {
-        try await getIP(.with { ($0.id, $0.node) = (id, node) }).ip
-    }
-
-    /// Releases a container's address.
-    public func releaseIP(id: String, node: String) async throws {
-        try await releaseIP(.with { ($0.id, $0.node) = (id, node) })
-    }
-
     /// Lists the published ports of all apps.
     public func ports() async throws -> [NetworkServicePort] { try await ports(.init()).ports }
 }
@@ -248,8 +226,6 @@ extension APIClient.Replicas {
 
 // A `name` is a volume such as `shop.data`, or an app, service or replica that has one volume.
 extension APIClient.Volumes {
-    /// Lists the volumes of all nodes.
-    public func list() async throws -> VolumeListResponse { try await list(.init()) }
 
     /// Creates an empty volume on `node`, or on the contacted node. Its replicas will run there.
     @discardableResult
@@ -267,25 +243,6 @@ extension APIClient.Volumes {
         request.name = volume
         request.node = node
         return try await delete(request)
-    }
-
-    /// Reads the primary, or the data of `node`, as a tar archive. The archive is complete only if the last response is a digest.
-    public func backup<Result: Sendable>(
-        _ name: String,
-        on node: String = "",
-        replaced: Bool = false,
-        _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Result
-    ) async throws -> Result {
-        var request = VolumeBackupRequest()
-        request.replaced = replaced
-        request.name = name
-        request.node = node
-        return try await client.rpc.serverStreaming(
-            StellarMethods.Volumes.backup,
-            request,
-            options: client.options,
-            body
-        )
     }
 
     /// Replaces the data of an existing volume. `body` sends a tar archive, and then its digest, which may be empty.

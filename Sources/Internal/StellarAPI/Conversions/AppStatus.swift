@@ -4,8 +4,8 @@ package import SwiftProtobuf
 extension ApplicationApp {
     package var state: AppState {
         if updating { return .updating }
-        if services.isEmpty { return .stopped }
-        return services.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
+        if replicas.isEmpty { return .stopped }
+        return replicas.allSatisfy { $0.status.isReady || $0.status.replicaState == .stopped } ? .healthy : .unready
     }
 
     package var site: Site? {
@@ -13,32 +13,32 @@ extension ApplicationApp {
         return Site(app: name, labels: Labels(Dictionary(pairs.map { ($0[0], $0[1]) }) { first, _ in first }))
     }
 
-    /// The sorted names of the services that have replicas. The API's `services` has one entry for each replica.
-    package var serviceNames: [String] { Set(services.map { ContainerID($0.name)?.service ?? $0.name }).sorted() }
+    /// The sorted names of the services that have replicas.
+    package var serviceNames: [String] { Set(replicas.map { ContainerID($0.name)?.service ?? $0.name }).sorted() }
 
     /// The replicas that should be running, which leaves out jobs and replicas that have finished.
     package var servingReplicas: [RuntimeReplicaStatus] {
-        services.filter { $0.hasStatus && $0.status.replicaState != .stopped && !$0.isJob }.map(\.status)
+        replicas.filter { $0.hasStatus && $0.status.replicaState != .stopped && !$0.isJob }.map(\.status)
     }
 
     /// When all of the app's unavailable nodes were last known to be alive; nil if there are none, or that is unknown.
     package var lastSeen: Google_Protobuf_Timestamp? {
-        services.map(\.status).filter { $0.isNodeUnavailable && $0.hasNodeLastSeen }.map(\.nodeLastSeen)
+        replicas.map(\.status).filter { $0.isNodeUnavailable && $0.hasNodeLastSeen }.map(\.nodeLastSeen)
             .min { $0.seconds < $1.seconds }
     }
 
     /// The app's URLs, without duplicates. See ``RuntimeEndpoint/url(at:)``.
     package func urls(at proxy: ProxyStatusResponse?) -> [String] {
         var seen: Set<String> = []
-        return services.flatMap(\.endpoints).compactMap { $0.url(at: proxy) }.filter { seen.insert($0).inserted }
+        return replicas.flatMap(\.endpoints).compactMap { $0.url(at: proxy) }.filter { seen.insert($0).inserted }
     }
 
     /// The app's status in one line, such as `running` or `2 of 3 running, 1 unhealthy`. Empty if the daemon reports no
     /// replica status.
     package var statusSummary: String {
         // Every service was scaled to 0.
-        if services.isEmpty { return "stopped" }
-        let known = services.filter(\.hasStatus)
+        if replicas.isEmpty { return "stopped" }
+        let known = replicas.filter(\.hasStatus)
         guard !known.isEmpty else { return "" }
         let running = known.count { $0.status.replicaState == .running }
         let unavailable = Dictionary(grouping: known.filter(\.status.isUnknown), by: \.node).sorted {
@@ -51,7 +51,7 @@ extension ApplicationApp {
         // Jobs that have finished or are between runs.
         let resting = known.filter { $0.status.replicaState == .stopped }.map(\.status.displayState)
         let failedJobs = known.count { $0.status.replicaState == .failed && $0.isJob }
-        let others = services.count - resting.count - failedJobs
+        let others = replicas.count - resting.count - failedJobs
         // The first deploy is still pulling images.
         if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }
         let atRest = ["scheduled", "idle"].first(where: resting.contains) ?? (failedJobs > 0 ? "idle" : "completed")
@@ -64,7 +64,7 @@ extension ApplicationApp {
             let count = known.count { $0.status.replicaState == .running && $0.status.replicaHealth == health }
             return count == 0 ? nil : "\(count) \(health.rawValue)"
         }
-        let old = known.count { $0.status.former }
+        let old = known.count { $0.status.outdated }
         let progress = deploySummary.map { [$0 + (old == 0 ? "" : " (\(old) old)")] } ?? []
         let isUnknown = others > 0 && known.count(where: \.status.isUnknown) >= others
         let details: [String] = unready + failures + waits + progress + errorSummary

@@ -50,7 +50,7 @@ extension App {
     }
 }
 
-extension RuntimeService {
+extension RuntimeReplica {
     /// Creates a protobuf message from a service.
     public init(_ service: Service) {
         self.init()

@@ -12,20 +12,23 @@ package enum ProxyState: String, Sendable {
     case running, unused, failed
 }
 
+extension ReplicaState {
+    /// Parses the state of a replica in the API, which has a ``RestingState`` in place of `stopped`.
+    package init?(apiWord word: String) {
+        self.init(rawValue: RestingState(rawValue: word) == nil ? word : Self.stopped.rawValue)
+    }
+}
+
 extension RuntimeReplicaStatus {
     /// The state of a replica whose node is unavailable, or cannot keep its status up to date.
     package static let unknownState = "unknown"
 
     package var isUnknown: Bool { state == Self.unknownState || isNodeUnavailable }
 
-    /// The state in tables and in JSON. The API reports both a finished replica and a job between runs as `stopped`.
-    package var displayState: String {
-        if isNodeUnavailable { return Self.unknownState }
-        guard replicaState == .stopped else { return state }
-        return restingState.isEmpty ? RestingState.completed.rawValue : restingState
-    }
+    /// The state in tables and in JSON.
+    package var displayState: String { isNodeUnavailable ? Self.unknownState : state }
 
-    package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
+    package var replicaState: ReplicaState? { ReplicaState(apiWord: state) }
     package var isReady: Bool {
         replicaState == .running && !isNodeUnavailable && (health.isEmpty || replicaHealth == .healthy)
     }

@@ -106,33 +106,33 @@ extension APIClient {
         }
 
         /// Creates or updates an app.
-        public func createStream(_ request: ApplicationCreateRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.createStream, request, body)
+        public func create(_ request: ApplicationCreateRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.create, request, body)
         }
 
         /// Deletes an app, a service or a replica.
-        public func deleteStream(_ request: ApplicationDeleteRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.deleteStream, request, body)
+        public func delete(_ request: ApplicationDeleteRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.delete, request, body)
         }
 
         /// Restarts an app, a service or a replica.
-        public func restartStream(_ request: ApplicationRestartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.restartStream, request, body)
+        public func restart(_ request: ApplicationRestartRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.restart, request, body)
         }
 
         /// Sets the number of replicas of one service.
-        public func scaleStream(_ request: ApplicationScaleRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.scaleStream, request, body)
+        public func scale(_ request: ApplicationScaleRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.scale, request, body)
         }
 
         /// Scales services to 0, and remembers their number of replicas.
-        public func stopStream(_ request: ApplicationStopRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.stopStream, request, body)
+        public func stop(_ request: ApplicationStopRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.stop, request, body)
         }
 
         /// Starts stopped services with their previous number of replicas.
-        public func startStream(_ request: ApplicationStartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.startStream, request, body)
+        public func start(_ request: ApplicationStartRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.start, request, body)
         }
 
         /// Lists an app's versions, newest first.
@@ -141,8 +141,8 @@ extension APIClient {
         }
 
         /// Rolls an app back to a version in its history, or cancels the deploy that is in progress.
-        public func rollbackStream(_ request: ApplicationRollbackRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.Application.rollbackStream, request, body)
+        public func rollback(_ request: ApplicationRollbackRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Application.rollback, request, body)
         }
 
         /// Moves replicas from busy nodes to idle ones.
@@ -455,7 +455,7 @@ extension APIClient {
     public struct Nameserver: Sendable {
         let client: APIClient
 
-        /// Returns the records of a name, as List reports them. To run a DNS query, use Ask.
+        /// Returns the records of a name, as List reports them. To run a DNS query, use Resolve.
         public func lookup(_ request: NameserverLookupRequest) async throws -> NameserverLookupResponse {
             try await client.call(StellarMethods.Nameserver.lookup, request)
         }
@@ -476,8 +476,8 @@ extension APIClient {
         }
 
         /// Resolves a name through the called node's nameserver, as a container would.
-        public func ask(_ request: NameserverAskRequest) async throws -> NameserverAskResponse {
-            try await client.call(StellarMethods.Nameserver.ask, request)
+        public func resolve(_ request: NameserverResolveRequest) async throws -> NameserverResolveResponse {
+            try await client.call(StellarMethods.Nameserver.resolve, request)
         }
     }
 
@@ -857,7 +857,7 @@ extension APIClient {
         let client: APIClient
 
         /// Sets a secret, and updates the services that use it. The stream ends with their rollout. The app need not exist.
-        public func set(_ request: SecretsSetRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
+        public func set(_ request: SecretsSetRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Secrets.set, request, body)
         }
 

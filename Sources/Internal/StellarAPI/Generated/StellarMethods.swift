@@ -31,14 +31,14 @@ public enum StellarMethods {
         public static let serviceName = "stellar.services.application.v1.Application"
         public static let list = RPCMethod(serviceName, "List")
         public static let get = RPCMethod(serviceName, "Get")
-        public static let createStream = RPCMethod(serviceName, "CreateStream")
-        public static let deleteStream = RPCMethod(serviceName, "DeleteStream")
-        public static let restartStream = RPCMethod(serviceName, "RestartStream")
-        public static let scaleStream = RPCMethod(serviceName, "ScaleStream")
-        public static let stopStream = RPCMethod(serviceName, "StopStream")
-        public static let startStream = RPCMethod(serviceName, "StartStream")
+        public static let create = RPCMethod(serviceName, "Create")
+        public static let delete = RPCMethod(serviceName, "Delete")
+        public static let restart = RPCMethod(serviceName, "Restart")
+        public static let scale = RPCMethod(serviceName, "Scale")
+        public static let stop = RPCMethod(serviceName, "Stop")
+        public static let start = RPCMethod(serviceName, "Start")
         public static let history = RPCMethod(serviceName, "History")
-        public static let rollbackStream = RPCMethod(serviceName, "RollbackStream")
+        public static let rollback = RPCMethod(serviceName, "Rollback")
         public static let rebalance = RPCMethod(serviceName, "Rebalance")
         public static let plan = RPCMethod(serviceName, "Plan")
         public static let why = RPCMethod(serviceName, "Why")
@@ -140,7 +140,7 @@ public enum StellarMethods {
         public static let list = RPCMethod(serviceName, "List")
         public static let create = RPCMethod(serviceName, "Create")
         public static let delete = RPCMethod(serviceName, "Delete")
-        public static let ask = RPCMethod(serviceName, "Ask")
+        public static let resolve = RPCMethod(serviceName, "Resolve")
     }
 
     /// `stellar.services.network.v1.Network`.

@@ -27,7 +27,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
-/// The request for Application.CreateStream.
+/// The request for Application.Create.
 public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -184,7 +184,7 @@ public nonisolated struct ApplicationProvenance: Sendable {
 
 /// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
 /// names the first replica that is not running. A replica on an unreachable node has the state `waiting`.
-public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
+public nonisolated struct ApplicationProgress: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
@@ -201,8 +201,7 @@ public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
     set {_uniqueStorage()._node = newValue}
   }
 
-  /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting or removed. Empty if the
-  /// update has only a message.
+  /// As in ReplicaStatus. Empty if the update has only a message.
   public var state: String {
     get {_storage._state}
     set {_uniqueStorage()._state = newValue}
@@ -264,12 +263,6 @@ public nonisolated struct ApplicationCreateProgress: @unchecked Sendable {
   public var version: String {
     get {_storage._version}
     set {_uniqueStorage()._version = newValue}
-  }
-
-  /// For a job in the state "stopped": "scheduled", "idle" or "completed".
-  public var restingState: String {
-    get {_storage._restingState}
-    set {_uniqueStorage()._restingState = newValue}
   }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -404,7 +397,7 @@ public nonisolated struct ApplicationResult: Sendable {
   public init() {}
 }
 
-/// The request for Application.DeleteStream.
+/// The request for Application.Delete.
 public nonisolated struct ApplicationDeleteRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -432,7 +425,7 @@ public nonisolated struct ApplicationGetRequest: Sendable {
   public init() {}
 }
 
-/// The request for Application.RestartStream.
+/// The request for Application.Restart.
 public nonisolated struct ApplicationRestartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -465,8 +458,7 @@ public nonisolated struct ApplicationApp: Sendable {
 
   public var name: String = String()
 
-  /// One entry per replica. Each entry's name is the replica's ID, such as example.redis.0.
-  public var services: [RuntimeService] = []
+  public var replicas: [RuntimeReplica] = []
 
   /// The app's labels as key=value, sorted by key.
   public var labels: [String] = []
@@ -639,7 +631,7 @@ public nonisolated struct ApplicationVersion: Sendable {
   fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
-/// The request for Application.RollbackStream.
+/// The request for Application.Rollback.
 public nonisolated struct ApplicationRollbackRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -734,7 +726,7 @@ public nonisolated struct ApplicationGetResponse: Sendable {
   fileprivate var _application: ApplicationApp? = nil
 }
 
-/// The request for Application.ScaleStream.
+/// The request for Application.Scale.
 public nonisolated struct ApplicationScaleRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -752,7 +744,7 @@ public nonisolated struct ApplicationScaleRequest: Sendable {
   public init() {}
 }
 
-/// The request for Application.StopStream.
+/// The request for Application.Stop.
 public nonisolated struct ApplicationStopRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -766,7 +758,7 @@ public nonisolated struct ApplicationStopRequest: Sendable {
   public init() {}
 }
 
-/// The request for Application.StartStream.
+/// The request for Application.Start.
 public nonisolated struct ApplicationStartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -998,7 +990,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{4}c\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{2}\u{2}provenance\0\u{1}files\0\u{2}\u{a}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1060,20 +1052,20 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         // enabled. https://github.com/apple/swift-protobuf/issues/1034
         switch fieldNumber {
         case 1: try { try decoder.decodeSingularStringField(value: &_storage._name) }()
-        case 100: try { try decoder.decodeSingularBoolField(value: &_storage._keepImages) }()
-        case 101: try { try decoder.decodeSingularStringField(value: &_storage._spec) }()
-        case 102: try { try decoder.decodeSingularBoolField(value: &_storage._allowEmptyVolumes) }()
-        case 103: try { try decoder.decodeSingularBoolField(value: &_storage._watchStartup) }()
-        case 104: try { try decoder.decodeSingularBoolField(value: &_storage._keepDigests) }()
-        case 105: try { try decoder.decodeRepeatedStringField(value: &_storage._pull) }()
-        case 106: try { try decoder.decodeSingularUInt32Field(value: &_storage._expectedVersion) }()
-        case 107: try { try decoder.decodeSingularBoolField(value: &_storage._backup) }()
-        case 109: try { try decoder.decodeSingularMessageField(value: &_storage._provenance) }()
-        case 110: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
-        case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &_storage._secrets) }()
-        case 121: try { try decoder.decodeRepeatedStringField(value: &_storage._onlyServices) }()
-        case 122: try { try decoder.decodeSingularBoolField(value: &_storage._startStopped) }()
-        case 123: try { try decoder.decodeRepeatedStringField(value: &_storage._statedReplicas) }()
+        case 2: try { try decoder.decodeSingularStringField(value: &_storage._spec) }()
+        case 3: try { try decoder.decodeSingularBoolField(value: &_storage._keepImages) }()
+        case 4: try { try decoder.decodeSingularBoolField(value: &_storage._allowEmptyVolumes) }()
+        case 5: try { try decoder.decodeSingularBoolField(value: &_storage._watchStartup) }()
+        case 6: try { try decoder.decodeSingularBoolField(value: &_storage._keepDigests) }()
+        case 7: try { try decoder.decodeRepeatedStringField(value: &_storage._pull) }()
+        case 8: try { try decoder.decodeSingularUInt32Field(value: &_storage._expectedVersion) }()
+        case 9: try { try decoder.decodeSingularBoolField(value: &_storage._backup) }()
+        case 10: try { try decoder.decodeSingularMessageField(value: &_storage._provenance) }()
+        case 11: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &_storage._secrets) }()
+        case 12: try { try decoder.decodeRepeatedStringField(value: &_storage._onlyServices) }()
+        case 13: try { try decoder.decodeSingularBoolField(value: &_storage._startStopped) }()
+        case 14: try { try decoder.decodeRepeatedStringField(value: &_storage._statedReplicas) }()
+        case 15: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
         default: break
         }
       }
@@ -1089,47 +1081,47 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       if !_storage._name.isEmpty {
         try visitor.visitSingularStringField(value: _storage._name, fieldNumber: 1)
       }
-      if _storage._keepImages != false {
-        try visitor.visitSingularBoolField(value: _storage._keepImages, fieldNumber: 100)
-      }
       if !_storage._spec.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._spec, fieldNumber: 101)
+        try visitor.visitSingularStringField(value: _storage._spec, fieldNumber: 2)
+      }
+      if _storage._keepImages != false {
+        try visitor.visitSingularBoolField(value: _storage._keepImages, fieldNumber: 3)
       }
       if _storage._allowEmptyVolumes != false {
-        try visitor.visitSingularBoolField(value: _storage._allowEmptyVolumes, fieldNumber: 102)
+        try visitor.visitSingularBoolField(value: _storage._allowEmptyVolumes, fieldNumber: 4)
       }
       if _storage._watchStartup != false {
-        try visitor.visitSingularBoolField(value: _storage._watchStartup, fieldNumber: 103)
+        try visitor.visitSingularBoolField(value: _storage._watchStartup, fieldNumber: 5)
       }
       if _storage._keepDigests != false {
-        try visitor.visitSingularBoolField(value: _storage._keepDigests, fieldNumber: 104)
+        try visitor.visitSingularBoolField(value: _storage._keepDigests, fieldNumber: 6)
       }
       if !_storage._pull.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._pull, fieldNumber: 105)
+        try visitor.visitRepeatedStringField(value: _storage._pull, fieldNumber: 7)
       }
       try { if let v = _storage._expectedVersion {
-        try visitor.visitSingularUInt32Field(value: v, fieldNumber: 106)
+        try visitor.visitSingularUInt32Field(value: v, fieldNumber: 8)
       } }()
       try { if let v = _storage._backup {
-        try visitor.visitSingularBoolField(value: v, fieldNumber: 107)
+        try visitor.visitSingularBoolField(value: v, fieldNumber: 9)
       } }()
       try { if let v = _storage._provenance {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 109)
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
       } }()
-      if !_storage._files.isEmpty {
-        try visitor.visitRepeatedBytesField(value: _storage._files, fieldNumber: 110)
-      }
       if !_storage._secrets.isEmpty {
-        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: _storage._secrets, fieldNumber: 120)
+        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: _storage._secrets, fieldNumber: 11)
       }
       if !_storage._onlyServices.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._onlyServices, fieldNumber: 121)
+        try visitor.visitRepeatedStringField(value: _storage._onlyServices, fieldNumber: 12)
       }
       if _storage._startStopped != false {
-        try visitor.visitSingularBoolField(value: _storage._startStopped, fieldNumber: 122)
+        try visitor.visitSingularBoolField(value: _storage._startStopped, fieldNumber: 13)
       }
       if !_storage._statedReplicas.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._statedReplicas, fieldNumber: 123)
+        try visitor.visitRepeatedStringField(value: _storage._statedReplicas, fieldNumber: 14)
+      }
+      if !_storage._files.isEmpty {
+        try visitor.visitRepeatedBytesField(value: _storage._files, fieldNumber: 15)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -1219,9 +1211,9 @@ nonisolated extension ApplicationProvenance: SwiftProtobuf.Message, SwiftProtobu
   }
 }
 
-nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".CreateProgress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0\u{3}resting_state\0")
+nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Progress"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0")
 
   fileprivate class _StorageClass {
     var _replica: String = String()
@@ -1236,7 +1228,6 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
     var _image: String = String()
     var _result: ApplicationResult? = nil
     var _version: String = String()
-    var _restingState: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1259,7 +1250,6 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       _image = source._image
       _result = source._result
       _version = source._version
-      _restingState = source._restingState
     }
   }
 
@@ -1290,7 +1280,6 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._image) }()
         case 11: try { try decoder.decodeSingularMessageField(value: &_storage._result) }()
         case 12: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
-        case 13: try { try decoder.decodeSingularStringField(value: &_storage._restingState) }()
         default: break
         }
       }
@@ -1339,14 +1328,11 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
       if !_storage._version.isEmpty {
         try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 12)
       }
-      if !_storage._restingState.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._restingState, fieldNumber: 13)
-      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: ApplicationCreateProgress, rhs: ApplicationCreateProgress) -> Bool {
+  public static func ==(lhs: ApplicationProgress, rhs: ApplicationProgress) -> Bool {
     if lhs._storage !== rhs._storage {
       let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
         let _storage = _args.0
@@ -1363,7 +1349,6 @@ nonisolated extension ApplicationCreateProgress: SwiftProtobuf.Message, SwiftPro
         if _storage._image != rhs_storage._image {return false}
         if _storage._result != rhs_storage._result {return false}
         if _storage._version != rhs_storage._version {return false}
-        if _storage._restingState != rhs_storage._restingState {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1623,7 +1608,7 @@ nonisolated extension ApplicationListRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".App"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}updating\0\u{1}failure\0\u{3}image_updates\0\u{1}version\0\u{3}waiting_for_node\0\u{3}recent_errors\0\u{3}recent_requests\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}replicas\0\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}updating\0\u{1}failure\0\u{3}image_updates\0\u{1}version\0\u{3}waiting_for_node\0\u{3}recent_errors\0\u{3}recent_requests\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1632,17 +1617,17 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
-      case 100: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
-      case 101: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
-      case 102: try { try decoder.decodeSingularMessageField(value: &self._definition) }()
-      case 103: try { try decoder.decodeSingularBoolField(value: &self.updating) }()
-      case 104: try { try decoder.decodeSingularMessageField(value: &self._failure) }()
-      case 105: try { try decoder.decodeRepeatedStringField(value: &self.imageUpdates) }()
-      case 106: try { try decoder.decodeSingularUInt32Field(value: &self.version) }()
-      case 107: try { try decoder.decodeSingularBoolField(value: &self.waitingForNode) }()
-      case 108: try { try decoder.decodeSingularUInt32Field(value: &self.recentErrors) }()
-      case 109: try { try decoder.decodeSingularUInt32Field(value: &self.recentRequests) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.replicas) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._definition) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.updating) }()
+      case 7: try { try decoder.decodeSingularMessageField(value: &self._failure) }()
+      case 8: try { try decoder.decodeRepeatedStringField(value: &self.imageUpdates) }()
+      case 9: try { try decoder.decodeSingularUInt32Field(value: &self.version) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.waitingForNode) }()
+      case 11: try { try decoder.decodeSingularUInt32Field(value: &self.recentErrors) }()
+      case 12: try { try decoder.decodeSingularUInt32Field(value: &self.recentRequests) }()
       default: break
       }
     }
@@ -1656,45 +1641,45 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
-    if !self.services.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.services, fieldNumber: 2)
+    if !self.replicas.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.replicas, fieldNumber: 2)
     }
     if !self.labels.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 100)
+      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 3)
     }
     try { if let v = self._createdAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
     } }()
     try { if let v = self._definition {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
     } }()
     if self.updating != false {
-      try visitor.visitSingularBoolField(value: self.updating, fieldNumber: 103)
+      try visitor.visitSingularBoolField(value: self.updating, fieldNumber: 6)
     }
     try { if let v = self._failure {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 104)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 7)
     } }()
     if !self.imageUpdates.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.imageUpdates, fieldNumber: 105)
+      try visitor.visitRepeatedStringField(value: self.imageUpdates, fieldNumber: 8)
     }
     if self.version != 0 {
-      try visitor.visitSingularUInt32Field(value: self.version, fieldNumber: 106)
+      try visitor.visitSingularUInt32Field(value: self.version, fieldNumber: 9)
     }
     if self.waitingForNode != false {
-      try visitor.visitSingularBoolField(value: self.waitingForNode, fieldNumber: 107)
+      try visitor.visitSingularBoolField(value: self.waitingForNode, fieldNumber: 10)
     }
     if self.recentErrors != 0 {
-      try visitor.visitSingularUInt32Field(value: self.recentErrors, fieldNumber: 108)
+      try visitor.visitSingularUInt32Field(value: self.recentErrors, fieldNumber: 11)
     }
     if self.recentRequests != 0 {
-      try visitor.visitSingularUInt32Field(value: self.recentRequests, fieldNumber: 109)
+      try visitor.visitSingularUInt32Field(value: self.recentRequests, fieldNumber: 12)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationApp, rhs: ApplicationApp) -> Bool {
     if lhs.name != rhs.name {return false}
-    if lhs.services != rhs.services {return false}
+    if lhs.replicas != rhs.replicas {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs._createdAt != rhs._createdAt {return false}
     if lhs._definition != rhs._definition {return false}
@@ -2289,7 +2274,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{4}\u{3}public_ports\0\u{3}closed_ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2304,8 +2289,8 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.newPrivileges) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.unchanged) }()
       case 7: try { try decoder.decodeSingularStringField(value: &self.migrationRisk) }()
-      case 10: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
-      case 11: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
+      case 8: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
+      case 9: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
       default: break
       }
     }
@@ -2334,10 +2319,10 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       try visitor.visitSingularStringField(value: self.migrationRisk, fieldNumber: 7)
     }
     if !self.publicPorts.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.publicPorts, fieldNumber: 10)
+      try visitor.visitRepeatedMessageField(value: self.publicPorts, fieldNumber: 8)
     }
     if !self.closedPorts.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.closedPorts, fieldNumber: 11)
+      try visitor.visitRepeatedMessageField(value: self.closedPorts, fieldNumber: 9)
     }
     try unknownFields.traverse(visitor: &visitor)
   }

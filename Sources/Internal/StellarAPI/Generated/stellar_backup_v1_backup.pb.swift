@@ -751,7 +751,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{2}\u{4}plan\0\u{4}\u{5}not_running\0\u{3}exposed_services\0\u{3}undo_backup\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{3}not_running\0\u{3}exposed_services\0\u{1}plan\0\u{3}undo_backup\0")
 
   fileprivate class _StorageClass {
     var _step: String = String()
@@ -808,10 +808,10 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 4: try { try decoder.decodeSingularStringField(value: &_storage._warning) }()
         case 5: try { try decoder.decodeSingularMessageField(value: &_storage._backup) }()
         case 6: try { try decoder.decodeSingularBoolField(value: &_storage._needsRestart) }()
-        case 10: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
-        case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._notRunning) }()
-        case 16: try { try decoder.decodeRepeatedStringField(value: &_storage._exposedServices) }()
-        case 17: try { try decoder.decodeSingularStringField(value: &_storage._undoBackup) }()
+        case 7: try { try decoder.decodeRepeatedStringField(value: &_storage._notRunning) }()
+        case 8: try { try decoder.decodeRepeatedStringField(value: &_storage._exposedServices) }()
+        case 9: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
+        case 10: try { try decoder.decodeSingularStringField(value: &_storage._undoBackup) }()
         default: break
         }
       }
@@ -842,17 +842,17 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       if _storage._needsRestart != false {
         try visitor.visitSingularBoolField(value: _storage._needsRestart, fieldNumber: 6)
       }
-      try { if let v = _storage._plan {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
-      } }()
       if !_storage._notRunning.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._notRunning, fieldNumber: 15)
+        try visitor.visitRepeatedStringField(value: _storage._notRunning, fieldNumber: 7)
       }
       if !_storage._exposedServices.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._exposedServices, fieldNumber: 16)
+        try visitor.visitRepeatedStringField(value: _storage._exposedServices, fieldNumber: 8)
       }
+      try { if let v = _storage._plan {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 9)
+      } }()
       if !_storage._undoBackup.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._undoBackup, fieldNumber: 17)
+        try visitor.visitSingularStringField(value: _storage._undoBackup, fieldNumber: 10)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -884,7 +884,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Info"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{3}before_restore\0\u{2}\u{5}abandoned\0\u{3}other_machine\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}time\0\u{1}complete\0\u{1}apps\0\u{1}size\0\u{1}parts\0\u{1}missing\0\u{1}omitted\0\u{1}scope\0\u{3}before_restore\0\u{1}abandoned\0\u{3}other_machine\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -902,8 +902,8 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 8: try { try decoder.decodeRepeatedStringField(value: &self.omitted) }()
       case 9: try { try decoder.decodeSingularStringField(value: &self.scope) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.beforeRestore) }()
-      case 15: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
-      case 16: try { try decoder.decodeSingularBoolField(value: &self.otherMachine) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.abandoned) }()
+      case 12: try { try decoder.decodeSingularBoolField(value: &self.otherMachine) }()
       default: break
       }
     }
@@ -945,10 +945,10 @@ nonisolated extension BackupInfo: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       try visitor.visitSingularStringField(value: self.beforeRestore, fieldNumber: 10)
     }
     if self.abandoned != false {
-      try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 15)
+      try visitor.visitSingularBoolField(value: self.abandoned, fieldNumber: 11)
     }
     if self.otherMachine != false {
-      try visitor.visitSingularBoolField(value: self.otherMachine, fieldNumber: 16)
+      try visitor.visitSingularBoolField(value: self.otherMachine, fieldNumber: 12)
     }
     try unknownFields.traverse(visitor: &visitor)
   }

@@ -669,10 +669,10 @@ public nonisolated struct ClusterStoreStatus: Sendable {
   public var quarantined: [ClusterQuarantined] = []
 
   /// A problem with the node's wall clock; empty if none is known.
-  public var clock: String = String()
+  public var clockProblem: String = String()
 
   /// Why the last sync with other nodes failed; empty if it succeeded.
-  public var exchange: String = String()
+  public var syncError: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -707,14 +707,14 @@ public nonisolated struct ClusterStoreLag: Sendable {
   public var origin: String = String()
 
   /// The time of the origin's latest write on this node; unset if this node has none of its writes.
-  public var has: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_has ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_has = newValue}
+  public var received: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_received ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_received = newValue}
   }
-  /// Returns true if `has` has been explicitly set.
-  public var hasHas: Bool {self._has != nil}
-  /// Clears the value of `has`. Subsequent reads from it will return its default value.
-  public mutating func clearHas() {self._has = nil}
+  /// Returns true if `received` has been explicitly set.
+  public var hasReceived: Bool {self._received != nil}
+  /// Clears the value of `received`. Subsequent reads from it will return its default value.
+  public mutating func clearReceived() {self._received = nil}
 
   /// The time of the origin's latest write on any node that responded.
   public var newest: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -730,7 +730,7 @@ public nonisolated struct ClusterStoreLag: Sendable {
 
   public init() {}
 
-  fileprivate var _has: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _received: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _newest: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
@@ -1031,7 +1031,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.cluster.v1"
 
 nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Node"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0\u{1}relay\0\u{1}capacity\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{1}status\0\u{3}last_seen\0\u{1}conflict\0\u{1}reason\0\u{3}gossip_address\0\u{1}scheduling\0\u{3}public_addresses\0\u{3}local_addresses\0\u{3}api_port\0\u{1}connection\0\u{1}relay\0\u{1}capacity\0")
 
   fileprivate class _StorageClass {
     var _id: String = String()
@@ -1095,18 +1095,18 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 1: try { try decoder.decodeSingularStringField(value: &_storage._id) }()
         case 2: try { try decoder.decodeSingularStringField(value: &_storage._address) }()
         case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._labels) }()
-        case 100: try { try decoder.decodeSingularStringField(value: &_storage._status) }()
-        case 101: try { try decoder.decodeSingularMessageField(value: &_storage._lastSeen) }()
-        case 102: try { try decoder.decodeSingularStringField(value: &_storage._conflict) }()
-        case 103: try { try decoder.decodeSingularStringField(value: &_storage._reason) }()
-        case 104: try { try decoder.decodeSingularStringField(value: &_storage._gossipAddress) }()
-        case 105: try { try decoder.decodeSingularStringField(value: &_storage._scheduling) }()
-        case 106: try { try decoder.decodeRepeatedStringField(value: &_storage._publicAddresses) }()
-        case 107: try { try decoder.decodeRepeatedStringField(value: &_storage._localAddresses) }()
-        case 108: try { try decoder.decodeSingularUInt32Field(value: &_storage._apiPort) }()
-        case 109: try { try decoder.decodeSingularStringField(value: &_storage._connection) }()
-        case 110: try { try decoder.decodeSingularStringField(value: &_storage._relay) }()
-        case 111: try { try decoder.decodeSingularMessageField(value: &_storage._capacity) }()
+        case 4: try { try decoder.decodeSingularStringField(value: &_storage._status) }()
+        case 5: try { try decoder.decodeSingularMessageField(value: &_storage._lastSeen) }()
+        case 6: try { try decoder.decodeSingularStringField(value: &_storage._conflict) }()
+        case 7: try { try decoder.decodeSingularStringField(value: &_storage._reason) }()
+        case 8: try { try decoder.decodeSingularStringField(value: &_storage._gossipAddress) }()
+        case 9: try { try decoder.decodeSingularStringField(value: &_storage._scheduling) }()
+        case 10: try { try decoder.decodeRepeatedStringField(value: &_storage._publicAddresses) }()
+        case 11: try { try decoder.decodeRepeatedStringField(value: &_storage._localAddresses) }()
+        case 12: try { try decoder.decodeSingularUInt32Field(value: &_storage._apiPort) }()
+        case 13: try { try decoder.decodeSingularStringField(value: &_storage._connection) }()
+        case 14: try { try decoder.decodeSingularStringField(value: &_storage._relay) }()
+        case 15: try { try decoder.decodeSingularMessageField(value: &_storage._capacity) }()
         default: break
         }
       }
@@ -1129,40 +1129,40 @@ nonisolated extension ClusterNode: SwiftProtobuf.Message, SwiftProtobuf._Message
         try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._labels, fieldNumber: 3)
       }
       if !_storage._status.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._status, fieldNumber: 100)
+        try visitor.visitSingularStringField(value: _storage._status, fieldNumber: 4)
       }
       try { if let v = _storage._lastSeen {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
       } }()
       if !_storage._conflict.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._conflict, fieldNumber: 102)
+        try visitor.visitSingularStringField(value: _storage._conflict, fieldNumber: 6)
       }
       if !_storage._reason.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._reason, fieldNumber: 103)
+        try visitor.visitSingularStringField(value: _storage._reason, fieldNumber: 7)
       }
       if !_storage._gossipAddress.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._gossipAddress, fieldNumber: 104)
+        try visitor.visitSingularStringField(value: _storage._gossipAddress, fieldNumber: 8)
       }
       if !_storage._scheduling.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._scheduling, fieldNumber: 105)
+        try visitor.visitSingularStringField(value: _storage._scheduling, fieldNumber: 9)
       }
       if !_storage._publicAddresses.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._publicAddresses, fieldNumber: 106)
+        try visitor.visitRepeatedStringField(value: _storage._publicAddresses, fieldNumber: 10)
       }
       if !_storage._localAddresses.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._localAddresses, fieldNumber: 107)
+        try visitor.visitRepeatedStringField(value: _storage._localAddresses, fieldNumber: 11)
       }
       if _storage._apiPort != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._apiPort, fieldNumber: 108)
+        try visitor.visitSingularUInt32Field(value: _storage._apiPort, fieldNumber: 12)
       }
       if !_storage._connection.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._connection, fieldNumber: 109)
+        try visitor.visitSingularStringField(value: _storage._connection, fieldNumber: 13)
       }
       if !_storage._relay.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._relay, fieldNumber: 110)
+        try visitor.visitSingularStringField(value: _storage._relay, fieldNumber: 14)
       }
       try { if let v = _storage._capacity {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 111)
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 15)
       } }()
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -1323,7 +1323,7 @@ nonisolated extension ClusterNodesResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension ClusterHealthRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HealthRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}g\u{1}detail\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}detail\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1331,7 +1331,7 @@ nonisolated extension ClusterHealthRequest: SwiftProtobuf.Message, SwiftProtobuf
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 103: try { try decoder.decodeSingularEnumField(value: &self.detail) }()
+      case 1: try { try decoder.decodeSingularEnumField(value: &self.detail) }()
       default: break
       }
     }
@@ -1339,7 +1339,7 @@ nonisolated extension ClusterHealthRequest: SwiftProtobuf.Message, SwiftProtobuf
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
     if self.detail != .all {
-      try visitor.visitSingularEnumField(value: self.detail, fieldNumber: 103)
+      try visitor.visitSingularEnumField(value: self.detail, fieldNumber: 1)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1357,7 +1357,7 @@ nonisolated extension ClusterHealthRequest.Detail: SwiftProtobuf._ProtoNameProvi
 
 nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HealthResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0\u{2}c\u{1}problems\0\u{1}warnings\0\u{1}backups\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0\u{1}problems\0\u{1}warnings\0\u{1}backups\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1366,9 +1366,9 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
-      case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
-      case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
-      case 102: try { try decoder.decodeSingularStringField(value: &self.backups) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.backups) }()
       default: break
       }
     }
@@ -1379,13 +1379,13 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
       try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 1)
     }
     if !self.problems.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 100)
+      try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 2)
     }
     if !self.warnings.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 101)
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 3)
     }
     if !self.backups.isEmpty {
-      try visitor.visitSingularStringField(value: self.backups, fieldNumber: 102)
+      try visitor.visitSingularStringField(value: self.backups, fieldNumber: 4)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -2015,7 +2015,7 @@ nonisolated extension ClusterNodeStatus: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension ClusterStoreStatus: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".StoreStatus"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}seen\0\u{1}entries\0\u{1}synced\0\u{1}quarantined\0\u{1}clock\0\u{1}exchange\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}seen\0\u{1}entries\0\u{1}synced\0\u{1}quarantined\0\u{3}clock_problem\0\u{3}sync_error\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2027,8 +2027,8 @@ nonisolated extension ClusterStoreStatus: SwiftProtobuf.Message, SwiftProtobuf._
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.entries) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.synced) }()
       case 4: try { try decoder.decodeRepeatedMessageField(value: &self.quarantined) }()
-      case 5: try { try decoder.decodeSingularStringField(value: &self.clock) }()
-      case 6: try { try decoder.decodeSingularStringField(value: &self.exchange) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.clockProblem) }()
+      case 6: try { try decoder.decodeSingularStringField(value: &self.syncError) }()
       default: break
       }
     }
@@ -2047,11 +2047,11 @@ nonisolated extension ClusterStoreStatus: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.quarantined.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.quarantined, fieldNumber: 4)
     }
-    if !self.clock.isEmpty {
-      try visitor.visitSingularStringField(value: self.clock, fieldNumber: 5)
+    if !self.clockProblem.isEmpty {
+      try visitor.visitSingularStringField(value: self.clockProblem, fieldNumber: 5)
     }
-    if !self.exchange.isEmpty {
-      try visitor.visitSingularStringField(value: self.exchange, fieldNumber: 6)
+    if !self.syncError.isEmpty {
+      try visitor.visitSingularStringField(value: self.syncError, fieldNumber: 6)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -2061,8 +2061,8 @@ nonisolated extension ClusterStoreStatus: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.entries != rhs.entries {return false}
     if lhs.synced != rhs.synced {return false}
     if lhs.quarantined != rhs.quarantined {return false}
-    if lhs.clock != rhs.clock {return false}
-    if lhs.exchange != rhs.exchange {return false}
+    if lhs.clockProblem != rhs.clockProblem {return false}
+    if lhs.syncError != rhs.syncError {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2105,7 +2105,7 @@ nonisolated extension ClusterStoreSeen: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension ClusterStoreLag: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".StoreLag"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}origin\0\u{1}has\0\u{1}newest\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}origin\0\u{1}received\0\u{1}newest\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2114,7 +2114,7 @@ nonisolated extension ClusterStoreLag: SwiftProtobuf.Message, SwiftProtobuf._Mes
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.origin) }()
-      case 2: try { try decoder.decodeSingularMessageField(value: &self._has) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._received) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._newest) }()
       default: break
       }
@@ -2129,7 +2129,7 @@ nonisolated extension ClusterStoreLag: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.origin.isEmpty {
       try visitor.visitSingularStringField(value: self.origin, fieldNumber: 1)
     }
-    try { if let v = self._has {
+    try { if let v = self._received {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
     } }()
     try { if let v = self._newest {
@@ -2140,7 +2140,7 @@ nonisolated extension ClusterStoreLag: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
   public static func ==(lhs: ClusterStoreLag, rhs: ClusterStoreLag) -> Bool {
     if lhs.origin != rhs.origin {return false}
-    if lhs._has != rhs._has {return false}
+    if lhs._received != rhs._received {return false}
     if lhs._newest != rhs._newest {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

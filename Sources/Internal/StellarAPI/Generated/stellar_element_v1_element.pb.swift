@@ -32,9 +32,6 @@ public nonisolated struct ElementPeer: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The node's name. Not set, because the enclosing gossip message already has it.
-  public var id: String = String()
-
   /// The gRPC address for other nodes, host:port.
   public var address: String = String()
 
@@ -67,7 +64,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.element.v1"
 
 nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0\u{3}status_fault\0\u{3}disk_full\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0\u{3}feature_level\0\u{3}status_fault\0\u{3}disk_full\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -75,7 +72,6 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
       case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.unfit) }()
@@ -89,9 +85,6 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
     if !self.address.isEmpty {
       try visitor.visitSingularStringField(value: self.address, fieldNumber: 2)
     }
@@ -117,7 +110,6 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
   }
 
   public static func ==(lhs: ElementPeer, rhs: ElementPeer) -> Bool {
-    if lhs.id != rhs.id {return false}
     if lhs.address != rhs.address {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs.unfit != rhs.unfit {return false}

@@ -74,8 +74,8 @@ public nonisolated struct HealthNodeHealth: @unchecked Sendable {
     set {_uniqueStorage()._memoryUsed = newValue}
   }
 
-  /// The other nodes that this node considers alive, sorted by name.
-  public var peers: [HealthPeer] {
+  /// The names of the other nodes that this node considers alive, sorted.
+  public var peers: [String] {
     get {_storage._peers}
     set {_uniqueStorage()._peers = newValue}
   }
@@ -182,26 +182,6 @@ public nonisolated struct HealthWaitingHost: Sendable {
   public init() {}
 }
 
-/// Another live node.
-public nonisolated struct HealthPeer: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// The node's name.
-  public var id: String = String()
-
-  /// The gRPC address, as host:port; empty if the node advertises none.
-  public var address: String = String()
-
-  /// The labels that the node advertises.
-  public var labels: Dictionary<String,String> = [:]
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
 /// The response from Health.Health.
 public nonisolated struct HealthHealthResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -230,7 +210,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.health.v1"
 
 nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeHealth"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0\u{1}version\0\u{3}disk_total\0\u{3}disk_free\0\u{3}indirect_peers\0\u{3}disk_usage\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{1}problems\0\u{1}warnings\0\u{1}waiting\0\u{1}version\0\u{3}disk_total\0\u{3}disk_free\0\u{3}indirect_peers\0\u{3}disk_usage\0")
 
   fileprivate class _StorageClass {
     var _osName: String = String()
@@ -240,7 +220,7 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
     var _memoryTotal: Int64 = 0
     var _memoryFree: Int64 = 0
     var _memoryUsed: Int64 = 0
-    var _peers: [HealthPeer] = []
+    var _peers: [String] = []
     var _problems: [String] = []
     var _warnings: [String] = []
     var _waiting: [HealthWaitingHost] = []
@@ -300,15 +280,15 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
         case 5: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryTotal) }()
         case 6: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryFree) }()
         case 7: try { try decoder.decodeSingularInt64Field(value: &_storage._memoryUsed) }()
-        case 8: try { try decoder.decodeRepeatedMessageField(value: &_storage._peers) }()
-        case 100: try { try decoder.decodeRepeatedStringField(value: &_storage._problems) }()
-        case 101: try { try decoder.decodeRepeatedStringField(value: &_storage._warnings) }()
-        case 102: try { try decoder.decodeRepeatedMessageField(value: &_storage._waiting) }()
-        case 103: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
-        case 104: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskTotal) }()
-        case 105: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskFree) }()
-        case 106: try { try decoder.decodeRepeatedStringField(value: &_storage._indirectPeers) }()
-        case 107: try { try decoder.decodeRepeatedMessageField(value: &_storage._diskUsage) }()
+        case 8: try { try decoder.decodeRepeatedStringField(value: &_storage._peers) }()
+        case 9: try { try decoder.decodeRepeatedStringField(value: &_storage._problems) }()
+        case 10: try { try decoder.decodeRepeatedStringField(value: &_storage._warnings) }()
+        case 11: try { try decoder.decodeRepeatedMessageField(value: &_storage._waiting) }()
+        case 12: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
+        case 13: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskTotal) }()
+        case 14: try { try decoder.decodeSingularUInt64Field(value: &_storage._diskFree) }()
+        case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._indirectPeers) }()
+        case 16: try { try decoder.decodeRepeatedMessageField(value: &_storage._diskUsage) }()
         default: break
         }
       }
@@ -343,31 +323,31 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
         try visitor.visitSingularInt64Field(value: _storage._memoryUsed, fieldNumber: 7)
       }
       if !_storage._peers.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._peers, fieldNumber: 8)
+        try visitor.visitRepeatedStringField(value: _storage._peers, fieldNumber: 8)
       }
       if !_storage._problems.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._problems, fieldNumber: 100)
+        try visitor.visitRepeatedStringField(value: _storage._problems, fieldNumber: 9)
       }
       if !_storage._warnings.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._warnings, fieldNumber: 101)
+        try visitor.visitRepeatedStringField(value: _storage._warnings, fieldNumber: 10)
       }
       if !_storage._waiting.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._waiting, fieldNumber: 102)
+        try visitor.visitRepeatedMessageField(value: _storage._waiting, fieldNumber: 11)
       }
       if !_storage._version.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 103)
+        try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 12)
       }
       if _storage._diskTotal != 0 {
-        try visitor.visitSingularUInt64Field(value: _storage._diskTotal, fieldNumber: 104)
+        try visitor.visitSingularUInt64Field(value: _storage._diskTotal, fieldNumber: 13)
       }
       if _storage._diskFree != 0 {
-        try visitor.visitSingularUInt64Field(value: _storage._diskFree, fieldNumber: 105)
+        try visitor.visitSingularUInt64Field(value: _storage._diskFree, fieldNumber: 14)
       }
       if !_storage._indirectPeers.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._indirectPeers, fieldNumber: 106)
+        try visitor.visitRepeatedStringField(value: _storage._indirectPeers, fieldNumber: 15)
       }
       if !_storage._diskUsage.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._diskUsage, fieldNumber: 107)
+        try visitor.visitRepeatedMessageField(value: _storage._diskUsage, fieldNumber: 16)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -477,46 +457,6 @@ nonisolated extension HealthWaitingHost: SwiftProtobuf.Message, SwiftProtobuf._M
   public static func ==(lhs: HealthWaitingHost, rhs: HealthWaitingHost) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.address != rhs.address {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension HealthPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
-      case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
-    }
-    if !self.address.isEmpty {
-      try visitor.visitSingularStringField(value: self.address, fieldNumber: 2)
-    }
-    if !self.labels.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: self.labels, fieldNumber: 3)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: HealthPeer, rhs: HealthPeer) -> Bool {
-    if lhs.id != rhs.id {return false}
-    if lhs.address != rhs.address {return false}
-    if lhs.labels != rhs.labels {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -179,9 +179,6 @@ public nonisolated struct NameserverLookupResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The request's `query`, unchanged.
-  public var name: String = String()
-
   /// Empty if the name has no records. Records that users added hide a replica's records of the same name.
   public var records: [NameserverRecord] = []
 
@@ -248,7 +245,7 @@ public nonisolated struct NameserverDeleteRequest: Sendable {
   public init() {}
 }
 
-public nonisolated struct NameserverAskRequest: Sendable {
+public nonisolated struct NameserverResolveRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
@@ -290,7 +287,7 @@ public nonisolated struct NameserverAnswer: Sendable {
   public init() {}
 }
 
-public nonisolated struct NameserverAskResponse: Sendable {
+public nonisolated struct NameserverResolveResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
@@ -453,7 +450,7 @@ nonisolated extension NameserverLookupRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension NameserverLookupResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LookupResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}records\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -461,25 +458,20 @@ nonisolated extension NameserverLookupResponse: SwiftProtobuf.Message, SwiftProt
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
     if !self.records.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 2)
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NameserverLookupResponse, rhs: NameserverLookupResponse) -> Bool {
-    if lhs.name != rhs.name {return false}
     if lhs.records != rhs.records {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -605,8 +597,8 @@ nonisolated extension NameserverDeleteRequest: SwiftProtobuf.Message, SwiftProto
   }
 }
 
-nonisolated extension NameserverAskRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AskRequest"
+nonisolated extension NameserverResolveRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".ResolveRequest"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}type\0\u{1}app\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
@@ -636,7 +628,7 @@ nonisolated extension NameserverAskRequest: SwiftProtobuf.Message, SwiftProtobuf
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: NameserverAskRequest, rhs: NameserverAskRequest) -> Bool {
+  public static func ==(lhs: NameserverResolveRequest, rhs: NameserverResolveRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.type != rhs.type {return false}
     if lhs.app != rhs.app {return false}
@@ -690,8 +682,8 @@ nonisolated extension NameserverAnswer: SwiftProtobuf.Message, SwiftProtobuf._Me
   }
 }
 
-nonisolated extension NameserverAskResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AskResponse"
+nonisolated extension NameserverResolveResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".ResolveResponse"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}code\0\u{1}answers\0\u{1}explanation\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
@@ -721,7 +713,7 @@ nonisolated extension NameserverAskResponse: SwiftProtobuf.Message, SwiftProtobu
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: NameserverAskResponse, rhs: NameserverAskResponse) -> Bool {
+  public static func ==(lhs: NameserverResolveResponse, rhs: NameserverResolveResponse) -> Bool {
     if lhs.code != rhs.code {return false}
     if lhs.answers != rhs.answers {return false}
     if lhs.explanation != rhs.explanation {return false}

@@ -57,9 +57,6 @@ public nonisolated struct NetworkAllocateIPRequest: Sendable {
   /// container that already has an address keeps it.
   public var id: String = String()
 
-  /// Ignored. The address always comes from the called node's subnet.
-  public var subnetCidr: String = String()
-
   /// Required. Must be the name of the called node.
   public var node: String = String()
 
@@ -75,9 +72,6 @@ public nonisolated struct NetworkAllocateIPResponse: Sendable {
 
   /// The container's IPv4 address, without a prefix length.
   public var ip: String = String()
-
-  /// The name of the called node.
-  public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -120,9 +114,6 @@ public nonisolated struct NetworkReleaseIPRequest: Sendable {
 
   /// The container's ID. It is not an error if the container has no address.
   public var id: String = String()
-
-  /// Ignored. The address is looked up by `id`.
-  public var ip: String = String()
 
   /// The name of the called node. With any other value, the call succeeds but releases nothing.
   public var node: String = String()
@@ -444,7 +435,7 @@ nonisolated extension NetworkGetSubnetResponse: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension NetworkAllocateIPRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AllocateIPRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}subnet_cidr\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -453,8 +444,7 @@ nonisolated extension NetworkAllocateIPRequest: SwiftProtobuf.Message, SwiftProt
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.subnetCidr) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
     }
@@ -464,18 +454,14 @@ nonisolated extension NetworkAllocateIPRequest: SwiftProtobuf.Message, SwiftProt
     if !self.id.isEmpty {
       try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
     }
-    if !self.subnetCidr.isEmpty {
-      try visitor.visitSingularStringField(value: self.subnetCidr, fieldNumber: 2)
-    }
     if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 3)
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NetworkAllocateIPRequest, rhs: NetworkAllocateIPRequest) -> Bool {
     if lhs.id != rhs.id {return false}
-    if lhs.subnetCidr != rhs.subnetCidr {return false}
     if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -484,7 +470,7 @@ nonisolated extension NetworkAllocateIPRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension NetworkAllocateIPResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AllocateIPResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ip\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ip\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -493,7 +479,6 @@ nonisolated extension NetworkAllocateIPResponse: SwiftProtobuf.Message, SwiftPro
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.ip) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
     }
@@ -503,15 +488,11 @@ nonisolated extension NetworkAllocateIPResponse: SwiftProtobuf.Message, SwiftPro
     if !self.ip.isEmpty {
       try visitor.visitSingularStringField(value: self.ip, fieldNumber: 1)
     }
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NetworkAllocateIPResponse, rhs: NetworkAllocateIPResponse) -> Bool {
     if lhs.ip != rhs.ip {return false}
-    if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -584,7 +565,7 @@ nonisolated extension NetworkGetIPResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension NetworkReleaseIPRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ReleaseIPRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}ip\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -593,8 +574,7 @@ nonisolated extension NetworkReleaseIPRequest: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.ip) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
     }
@@ -604,18 +584,14 @@ nonisolated extension NetworkReleaseIPRequest: SwiftProtobuf.Message, SwiftProto
     if !self.id.isEmpty {
       try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
     }
-    if !self.ip.isEmpty {
-      try visitor.visitSingularStringField(value: self.ip, fieldNumber: 2)
-    }
     if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 3)
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: NetworkReleaseIPRequest, rhs: NetworkReleaseIPRequest) -> Bool {
     if lhs.id != rhs.id {return false}
-    if lhs.ip != rhs.ip {return false}
     if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -876,7 +852,7 @@ nonisolated extension NetworkOverviewRequest: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".OverviewResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}network\0\u{1}overlay\0\u{2}\u{3}mtu\0\u{1}claims\0\u{2}\u{2}waiting\0\u{1}foreign\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}network\0\u{1}overlay\0\u{1}mtu\0\u{1}claims\0\u{1}waiting\0\u{1}foreign\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -887,10 +863,10 @@ nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProto
       case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.network) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.overlay) }()
-      case 6: try { try decoder.decodeSingularUInt32Field(value: &self.mtu) }()
-      case 7: try { try decoder.decodeRepeatedMessageField(value: &self.claims) }()
-      case 9: try { try decoder.decodeSingularStringField(value: &self.waiting) }()
-      case 10: try { try decoder.decodeRepeatedStringField(value: &self.foreign) }()
+      case 4: try { try decoder.decodeSingularUInt32Field(value: &self.mtu) }()
+      case 5: try { try decoder.decodeRepeatedMessageField(value: &self.claims) }()
+      case 6: try { try decoder.decodeSingularStringField(value: &self.waiting) }()
+      case 7: try { try decoder.decodeRepeatedStringField(value: &self.foreign) }()
       default: break
       }
     }
@@ -907,16 +883,16 @@ nonisolated extension NetworkOverviewResponse: SwiftProtobuf.Message, SwiftProto
       try visitor.visitSingularStringField(value: self.overlay, fieldNumber: 3)
     }
     if self.mtu != 0 {
-      try visitor.visitSingularUInt32Field(value: self.mtu, fieldNumber: 6)
+      try visitor.visitSingularUInt32Field(value: self.mtu, fieldNumber: 4)
     }
     if !self.claims.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.claims, fieldNumber: 7)
+      try visitor.visitRepeatedMessageField(value: self.claims, fieldNumber: 5)
     }
     if !self.waiting.isEmpty {
-      try visitor.visitSingularStringField(value: self.waiting, fieldNumber: 9)
+      try visitor.visitSingularStringField(value: self.waiting, fieldNumber: 6)
     }
     if !self.foreign.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.foreign, fieldNumber: 10)
+      try visitor.visitRepeatedStringField(value: self.foreign, fieldNumber: 7)
     }
     try unknownFields.traverse(visitor: &visitor)
   }

@@ -239,8 +239,8 @@ public nonisolated struct PeerAppEvent: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var progress: ApplicationCreateProgress {
-    get {_progress ?? ApplicationCreateProgress()}
+  public var progress: ApplicationProgress {
+    get {_progress ?? ApplicationProgress()}
     set {_progress = newValue}
   }
   /// Returns true if `progress` has been explicitly set.
@@ -261,7 +261,7 @@ public nonisolated struct PeerAppEvent: Sendable {
 
   public init() {}
 
-  fileprivate var _progress: ApplicationCreateProgress? = nil
+  fileprivate var _progress: ApplicationProgress? = nil
   fileprivate var _outcome: PeerAppOutcome? = nil
 }
 
@@ -470,7 +470,7 @@ nonisolated extension PeerAppWrite: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppNewestResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{3}records\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -478,7 +478,7 @@ nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobu
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       default: break
       }
     }
@@ -486,7 +486,7 @@ nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobu
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
     if !self.records.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 3)
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -645,7 +645,7 @@ nonisolated extension PeerAppPrepareRequest.Image: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerAppApplyRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppApplyRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\u{2}requested\0\u{2}\u{2}records\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}requested\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -653,19 +653,19 @@ nonisolated extension PeerAppApplyRequest: SwiftProtobuf.Message, SwiftProtobuf.
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.requested) }()
-      case 4: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.records.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
+    }
     if self.requested != false {
       try visitor.visitSingularBoolField(value: self.requested, fieldNumber: 2)
-    }
-    if !self.records.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 4)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -803,7 +803,7 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppOutcome"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0\u{3}image_platforms\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{3}image_volumes\0\u{3}image_platforms\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -814,8 +814,8 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.failures) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._superseded) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.statuses) }()
-      case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: &self.imageVolumes) }()
-      case 7: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: &self.imagePlatforms) }()
+      case 4: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: &self.imageVolumes) }()
+      case 5: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: &self.imagePlatforms) }()
       default: break
       }
     }
@@ -836,10 +836,10 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       try visitor.visitRepeatedMessageField(value: self.statuses, fieldNumber: 3)
     }
     if !self.imageVolumes.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: self.imageVolumes, fieldNumber: 6)
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: self.imageVolumes, fieldNumber: 4)
     }
     if !self.imagePlatforms.isEmpty {
-      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: self.imagePlatforms, fieldNumber: 7)
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPlatforms>.self, value: self.imagePlatforms, fieldNumber: 5)
     }
     try unknownFields.traverse(visitor: &visitor)
   }

@@ -204,7 +204,7 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   public mutating func clearTime() {self._time = nil}
 
   /// Whether the line was written to standard error.
-  public var error: Bool = false
+  public var isStderr: Bool = false
 
   /// Whether the line continues in the next record of the same stream.
   public var partial: Bool = false
@@ -213,14 +213,14 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   public var text: Data = Data()
 
   /// When the process that printed the line started; absent if that is not known.
-  public var run: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_run ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_run = newValue}
+  public var startedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_startedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_startedAt = newValue}
   }
-  /// Returns true if `run` has been explicitly set.
-  public var hasRun: Bool {self._run != nil}
-  /// Clears the value of `run`. Subsequent reads from it will return its default value.
-  public mutating func clearRun() {self._run = nil}
+  /// Returns true if `startedAt` has been explicitly set.
+  public var hasStartedAt: Bool {self._startedAt != nil}
+  /// Clears the value of `startedAt`. Subsequent reads from it will return its default value.
+  public mutating func clearStartedAt() {self._startedAt = nil}
 
   /// For an event: its type, such as `rollback_started` (Docs/Guides/Scripting.md).
   public var eventType: String = String()
@@ -233,7 +233,7 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   public init() {}
 
   fileprivate var _time: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
-  fileprivate var _run: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _startedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 /// The size of a terminal, in characters.
@@ -803,7 +803,7 @@ nonisolated extension ReplicaLogsResponse: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogRecord"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{1}error\0\u{1}partial\0\u{1}text\0\u{1}run\0\u{3}event_type\0\u{3}event_fields\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}time\0\u{3}is_stderr\0\u{1}partial\0\u{1}text\0\u{3}started_at\0\u{3}event_type\0\u{3}event_fields\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -814,10 +814,10 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 1: try { try decoder.decodeSingularStringField(value: &self.replica) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._time) }()
-      case 4: try { try decoder.decodeSingularBoolField(value: &self.error) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.isStderr) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.partial) }()
       case 6: try { try decoder.decodeSingularBytesField(value: &self.text) }()
-      case 7: try { try decoder.decodeSingularMessageField(value: &self._run) }()
+      case 7: try { try decoder.decodeSingularMessageField(value: &self._startedAt) }()
       case 8: try { try decoder.decodeSingularStringField(value: &self.eventType) }()
       case 9: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.eventFields) }()
       default: break
@@ -839,8 +839,8 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     try { if let v = self._time {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
     } }()
-    if self.error != false {
-      try visitor.visitSingularBoolField(value: self.error, fieldNumber: 4)
+    if self.isStderr != false {
+      try visitor.visitSingularBoolField(value: self.isStderr, fieldNumber: 4)
     }
     if self.partial != false {
       try visitor.visitSingularBoolField(value: self.partial, fieldNumber: 5)
@@ -848,7 +848,7 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.text.isEmpty {
       try visitor.visitSingularBytesField(value: self.text, fieldNumber: 6)
     }
-    try { if let v = self._run {
+    try { if let v = self._startedAt {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 7)
     } }()
     if !self.eventType.isEmpty {
@@ -864,10 +864,10 @@ nonisolated extension ReplicaLogRecord: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.replica != rhs.replica {return false}
     if lhs.node != rhs.node {return false}
     if lhs._time != rhs._time {return false}
-    if lhs.error != rhs.error {return false}
+    if lhs.isStderr != rhs.isStderr {return false}
     if lhs.partial != rhs.partial {return false}
     if lhs.text != rhs.text {return false}
-    if lhs._run != rhs._run {return false}
+    if lhs._startedAt != rhs._startedAt {return false}
     if lhs.eventType != rhs.eventType {return false}
     if lhs.eventFields != rhs.eventFields {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}

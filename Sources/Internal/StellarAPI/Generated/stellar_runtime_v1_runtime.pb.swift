@@ -89,21 +89,9 @@ public nonisolated struct RuntimeImage: Sendable {
   /// does not support that platform.
   public var size: Int64 = 0
 
-  /// When the image was first stored on this node under this name. This is not the time of the build.
-  public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_createdAt = newValue}
-  }
-  /// Returns true if `createdAt` has been explicitly set.
-  public var hasCreatedAt: Bool {self._createdAt != nil}
-  /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
-  public mutating func clearCreatedAt() {self._createdAt = nil}
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
-
-  fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 /// A port of a service. It is announced in DNS as the SRV record `_NAME._PROTOCOL.APP.SERVICE.stellar`.
@@ -140,8 +128,8 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting or removed. It is unknown if
-  /// the replica's node is unavailable.
+  /// waiting, pulling, creating, starting, running, restarting, completed, failed, deleting or removed. A job between
+  /// runs can also be scheduled, or idle if it has never run. It is unknown if the replica's node is unavailable.
   public var state: String {
     get {_storage._state}
     set {_uniqueStorage()._state = newValue}
@@ -211,9 +199,9 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   }
 
   /// Whether the replica still runs the previous version of its app.
-  public var former: Bool {
-    get {_storage._former}
-    set {_uniqueStorage()._former = newValue}
+  public var outdated: Bool {
+    get {_storage._outdated}
+    set {_uniqueStorage()._outdated = newValue}
   }
 
   /// The node that the replica was moved from; empty if it was not moved, or the move is complete.
@@ -244,12 +232,6 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._volumeProblems = newValue}
   }
 
-  /// For a job between runs: scheduled, idle (it has never run) or completed.
-  public var restingState: String {
-    get {_storage._restingState}
-    set {_uniqueStorage()._restingState = newValue}
-  }
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -258,7 +240,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
 }
 
 /// One replica of a service.
-public nonisolated struct RuntimeService: Sendable {
+public nonisolated struct RuntimeReplica: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
@@ -319,7 +301,7 @@ nonisolated extension RuntimeProtocol: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Image"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}digest\0\u{1}size\0\u{3}created_at\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}digest\0\u{1}size\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -330,17 +312,12 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.digest) }()
       case 3: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.id.isEmpty {
       try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
     }
@@ -350,9 +327,6 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if self.size != 0 {
       try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 3)
     }
-    try { if let v = self._createdAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -360,7 +334,6 @@ nonisolated extension RuntimeImage: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if lhs.id != rhs.id {return false}
     if lhs.digest != rhs.digest {return false}
     if lhs.size != rhs.size {return false}
-    if lhs._createdAt != rhs._createdAt {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -423,7 +396,7 @@ nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ReplicaStatus"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}former\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0\u{3}volume_problems\0\u{3}resting_state\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}outdated\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0\u{3}volume_problems\0")
 
   fileprivate class _StorageClass {
     var _state: String = String()
@@ -436,12 +409,11 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
     var _nodeLastSeen: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
     var _health: String = String()
     var _healthReason: String = String()
-    var _former: Bool = false
+    var _outdated: Bool = false
     var _movedFrom: String = String()
     var _movedBecause: String = String()
     var _movedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
     var _volumeProblems: [String] = []
-    var _restingState: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -462,12 +434,11 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       _nodeLastSeen = source._nodeLastSeen
       _health = source._health
       _healthReason = source._healthReason
-      _former = source._former
+      _outdated = source._outdated
       _movedFrom = source._movedFrom
       _movedBecause = source._movedBecause
       _movedAt = source._movedAt
       _volumeProblems = source._volumeProblems
-      _restingState = source._restingState
     }
   }
 
@@ -496,12 +467,11 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         case 8: try { try decoder.decodeSingularMessageField(value: &_storage._nodeLastSeen) }()
         case 9: try { try decoder.decodeSingularStringField(value: &_storage._health) }()
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._healthReason) }()
-        case 11: try { try decoder.decodeSingularBoolField(value: &_storage._former) }()
+        case 11: try { try decoder.decodeSingularBoolField(value: &_storage._outdated) }()
         case 12: try { try decoder.decodeSingularStringField(value: &_storage._movedFrom) }()
         case 13: try { try decoder.decodeSingularStringField(value: &_storage._movedBecause) }()
         case 14: try { try decoder.decodeSingularMessageField(value: &_storage._movedAt) }()
         case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._volumeProblems) }()
-        case 16: try { try decoder.decodeSingularStringField(value: &_storage._restingState) }()
         default: break
         }
       }
@@ -544,8 +514,8 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       if !_storage._healthReason.isEmpty {
         try visitor.visitSingularStringField(value: _storage._healthReason, fieldNumber: 10)
       }
-      if _storage._former != false {
-        try visitor.visitSingularBoolField(value: _storage._former, fieldNumber: 11)
+      if _storage._outdated != false {
+        try visitor.visitSingularBoolField(value: _storage._outdated, fieldNumber: 11)
       }
       if !_storage._movedFrom.isEmpty {
         try visitor.visitSingularStringField(value: _storage._movedFrom, fieldNumber: 12)
@@ -558,9 +528,6 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       } }()
       if !_storage._volumeProblems.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._volumeProblems, fieldNumber: 15)
-      }
-      if !_storage._restingState.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._restingState, fieldNumber: 16)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -581,12 +548,11 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         if _storage._nodeLastSeen != rhs_storage._nodeLastSeen {return false}
         if _storage._health != rhs_storage._health {return false}
         if _storage._healthReason != rhs_storage._healthReason {return false}
-        if _storage._former != rhs_storage._former {return false}
+        if _storage._outdated != rhs_storage._outdated {return false}
         if _storage._movedFrom != rhs_storage._movedFrom {return false}
         if _storage._movedBecause != rhs_storage._movedBecause {return false}
         if _storage._movedAt != rhs_storage._movedAt {return false}
         if _storage._volumeProblems != rhs_storage._volumeProblems {return false}
-        if _storage._restingState != rhs_storage._restingState {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -596,8 +562,8 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
   }
 }
 
-nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Service"
+nonisolated extension RuntimeReplica: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Replica"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}labels\0\u{1}endpoints\0\u{1}spec\0\u{1}status\0\u{3}image_digest\0\u{3}is_job\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
@@ -663,7 +629,7 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
     try unknownFields.traverse(visitor: &visitor)
   }
 
-  public static func ==(lhs: RuntimeService, rhs: RuntimeService) -> Bool {
+  public static func ==(lhs: RuntimeReplica, rhs: RuntimeReplica) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.image != rhs.image {return false}
     if lhs.runtime != rhs.runtime {return false}

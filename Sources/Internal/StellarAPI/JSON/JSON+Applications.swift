@@ -10,7 +10,7 @@ extension ApplicationApp: JSONMessage {
             "name": name, "state": state.rawValue, "status": statusSummary, "version": version.unlessZero,
             "services": serviceNames, "ready_replicas": Int64(serving.count(where: \.isReady)),
             "desired_replicas": Int64(serving.count), "urls": urls(at: nil), "last_seen": lastSeen,
-            "replicas": services,
+            "replicas": replicas,
             "labels": LabelObject(labels), "site": site, "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "waiting_for_node": waitingForNode ? true : nil,
             "failure": hasFailure ? failure : nil, "image_updates": imageUpdates,
@@ -43,7 +43,7 @@ package struct Explanation: JSONMessage {
 
     package var members: KeyValuePairs<String, any JSONValue> {
         let selection = Selection(name)
-        let replicas = (app?.services ?? []).filter { ContainerID($0.name).flatMap { selection?.contains($0) } == true }
+        let replicas = (app?.replicas ?? []).filter { ContainerID($0.name).flatMap { selection?.contains($0) } == true }
         let failure = app.flatMap { $0.hasFailure ? $0.failure : nil }
         return ["name": name, "state": app?.state.rawValue, "failure": failure, "replicas": replicas, "lines": lines]
     }
@@ -121,7 +121,7 @@ extension ApplicationFieldChange: JSONMessage {
 }
 
 /// A replica. The rest of its service's settings are in the app's `definition`.
-extension RuntimeService: JSONMessage {
+extension RuntimeReplica: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         let spec = decodedSpec
         return [
@@ -162,7 +162,7 @@ extension RuntimeReplicaStatus: JSONMessage {
             "started_at": hasStartedAt ? startedAt : nil,
             "restarts": restarts, "reason": reason, "health": health, "health_reason": healthReason,
             "node_status": nodeStatus,
-            "node_last_seen": hasNodeLastSeen ? nodeLastSeen : nil, "former": former,
+            "node_last_seen": hasNodeLastSeen ? nodeLastSeen : nil, "outdated": outdated,
             "moved_from": movedFrom, "moved_because": movedBecause, "moved_at": hasMovedAt ? movedAt : nil,
             "volume_problems": volumeProblems.nonEmpty,
         ]

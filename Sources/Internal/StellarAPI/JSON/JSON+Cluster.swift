@@ -103,8 +103,9 @@ extension ClusterNodeStatus: JSONMessage {
 extension ClusterStoreStatus: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "seen": seen, "entries": entries, "synced": synced, "quarantined": quarantined, "clock": clock,
-            "exchange": exchange,
+            "seen": seen, "entries": entries, "synced": synced, "quarantined": quarantined,
+            "clock_problem": clockProblem,
+            "sync_error": syncError,
         ]
     }
 }
@@ -116,14 +117,14 @@ extension ClusterStoreSeen: JSONMessage {
 
 extension ClusterStoreLag: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["origin": origin, "has": hasHas ? has : nil, "newest": newest]
+        ["origin": origin, "received_at": hasReceived ? received : nil, "newest_at": newest]
     }
 }
 
 extension ClusterQuarantined: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "bucket": bucket, "key": key, "origin": origin, "written": written, "reason": reason,
+            "id": id, "bucket": bucket, "key": key, "origin": origin, "written_at": written, "reason": reason,
             "deletes": deletes, "size": size, "nodes": nodes,
         ]
     }

@@ -11,7 +11,7 @@ extension HealthNodeHealth: JSONMessage {
             "problems": problems, "warnings": warnings, "waiting": waiting, "version": version,
             "disk_total": diskTotal.unlessZero, "disk_free": diskTotal == 0 ? nil : diskFree,
             "disk_usage": diskUsage.isEmpty ? nil : diskUsage,
-            "peers": peers.isEmpty ? nil : peers.map(\.id),
+            "peers": peers.isEmpty ? nil : peers,
             "indirect_peers": indirectPeers.isEmpty ? nil : indirectPeers,
         ]
     }
@@ -42,7 +42,7 @@ extension Record.SRVOptions: JSONMessage {
     }
 }
 
-extension NameserverAskResponse: JSONMessage {
+extension NameserverResolveResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         ["code": code, "answers": answers, "explanation": explanation]
     }

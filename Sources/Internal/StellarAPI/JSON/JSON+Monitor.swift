@@ -24,7 +24,7 @@ extension MonitorRisk: JSONMessage {
 
 extension MonitorHistoryResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["step": step, "points": points, "missing_nodes": missing]
+        ["step_seconds": step, "points": points, "missing_nodes": missing]
     }
 }
 
@@ -33,8 +33,8 @@ extension MonitorPoint: JSONMessage {
         [
             "time": Google_Protobuf_Timestamp(seconds: time), "cpu": cpu, "memory": memory, "requests": requests,
             "errors": errors,
-            "latency_p50": latencyBuckets.isEmpty ? nil : latencyP50,
-            "latency_p95": latencyBuckets.isEmpty ? nil : latencyP95,
+            "latency_p50_seconds": latencyBuckets.isEmpty ? nil : latencyP50,
+            "latency_p95_seconds": latencyBuckets.isEmpty ? nil : latencyP95,
         ]
     }
 }

@@ -29,7 +29,7 @@ extension NetworkServicePort: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "port": port, "service": service, "mode": mode, "nodes": nodes,
-            "replicas": replicas, "problem": problem, "is_limited": isLimited, "public_nodes": publicNodes,
+            "replicas": replicas, "problem": problem, "limited": isLimited, "public_nodes": publicNodes,
             "unknown_replicas": unknownReplicas,
         ]
     }

@@ -27,7 +27,8 @@ extension ReplicaLogRecord: JSONMessage {
         let line = String(decoding: text, as: UTF8.self)
         return [
             "time": hasTime ? time : nil, "name": name, "run": number, "node": node,
-            "stream": error ? "stderr" : "stdout", "started_at": hasRun ? run : nil, "text": JSONNode(.string(line)),
+            "stream": isStderr ? "stderr" : "stdout", "started_at": hasStartedAt ? startedAt : nil,
+            "text": JSONNode(.string(line)),
             "base64": line.utf8.elementsEqual(text) ? nil : text.base64EncodedString(),
             "partial": partial ? true : nil, "type": eventType, "fields": eventType.isEmpty ? nil : typedFields,
         ]

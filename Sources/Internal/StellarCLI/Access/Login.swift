@@ -50,7 +50,7 @@ struct Login: Verb {
             }
             try SavedContext.save(name, bytes)
             try SavedContext.named(name).learn(listing, from: source)
-            report(name, "logged in", "logged in to a cluster of \(listing.nodes.count.nodes)")
+            report(name, "logged_in", "logged in to a cluster of \(listing.nodes.count.nodes)")
         } catch let error as StellarError
             where error.code == .unavailable && givenAddress == nil && replacesNoOther(bytes)
         {

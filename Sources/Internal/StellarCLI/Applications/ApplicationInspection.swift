@@ -34,8 +34,8 @@ struct ApplicationInspection {
     /// The app's containers grouped by service, sorted by service name and then by replica number.
     private var services: [ServiceBlock] {
         var names: [String] = []
-        var containers: [String: [RuntimeService]] = [:]
-        for container in app.services {
+        var containers: [String: [RuntimeReplica]] = [:]
+        for container in app.replicas {
             let name = ReplicaName(container.name).service
             if containers[name] == nil { names.append(name) }
             containers[name, default: []].append(container)
@@ -70,7 +70,7 @@ struct ReplicaName: Comparable {
 private struct ServiceBlock {
     let name: String
     /// The service's replicas; never empty. The spec is taken from the first one.
-    let replicas: [RuntimeService]
+    let replicas: [RuntimeReplica]
     let proxy: ProxyStatusResponse?
 
     var lines: [String] {
@@ -155,7 +155,7 @@ private struct ServiceBlock {
             if !replica.status.movedFrom.isEmpty {
                 lines.append("      Moved from: \(replica.status.movedFrom) (\(replica.status.movedBecause))")
             }
-            if replica.status.former { lines.append("      Version: old") }
+            if replica.status.outdated { lines.append("      Version: old") }
             if replica.status.restarts > 0 { lines.append("      Restarts: \(replica.status.restarts)") }
         }
         return lines

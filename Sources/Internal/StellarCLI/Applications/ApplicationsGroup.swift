@@ -41,8 +41,8 @@ extension Verb {
             try await client.query { try await $0.application.get(ApplicationName.app(of: name)) }
         }
         guard let selection = Selection(name), selection.service != nil else { return app }
-        app.services.removeAll { ContainerID($0.name).map(selection.contains) != true }
-        if app.services.isEmpty { throw Failure("\(name) not found, or it has 0 replicas", status: .notFound) }
+        app.replicas.removeAll { ContainerID($0.name).map(selection.contains) != true }
+        if app.replicas.isEmpty { throw Failure("\(name) not found, or it has 0 replicas", status: .notFound) }
         return app
     }
 

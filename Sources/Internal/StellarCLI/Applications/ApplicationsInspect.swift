@@ -53,7 +53,7 @@ struct ApplicationsInspect: AppVerb {
         } else if format == "json" || globals.output == .json {
             console.print(app.jsonText(indent: 1))
         } else {
-            let isServed = app.services.contains { $0.endpoints.contains { $0.protocol == .http } }
+            let isServed = app.replicas.contains { $0.endpoints.contains { $0.protocol == .http } }
             let proxy = isServed ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil
             console.show(ApplicationInspection(app, proxy: proxy).text)
         }

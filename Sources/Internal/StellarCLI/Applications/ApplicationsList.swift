@@ -39,7 +39,7 @@ struct ApplicationsList: AppVerb {
             )
         }
         // An offline site is normal, and needs no advice about lost data.
-        console.noteVolumeProblems(of: apps.filter { $0.site == nil || $0.lastSeen == nil }.flatMap(\.services))
+        console.noteVolumeProblems(of: apps.filter { $0.site == nil || $0.lastSeen == nil }.flatMap(\.replicas))
         try list.missing.requireNone()
     }
 
@@ -103,7 +103,7 @@ struct ApplicationsList: AppVerb {
     }
 
     private static func lastSeen(_ app: ApplicationApp, now: Int64) -> String {
-        let known = app.services.filter(\.hasStatus)
+        let known = app.replicas.filter(\.hasStatus)
         guard known.contains(where: { !$0.status.nodeStatus.isEmpty }) else { return "" }
         guard known.contains(where: \.status.isNodeUnavailable) else { return "now" }
         return app.lastSeen?.lastSeen(now: now) ?? "unknown"

@@ -27,9 +27,9 @@ enum ClusterStatus {
         guard !node.behind.isEmpty else { return "converged" }
         return "behind "
             + node.behind.map { lag in
-                guard lag.hasHas else { return "\(lag.origin) (all writes)" }
+                guard lag.hasReceived else { return "\(lag.origin) (all writes)" }
                 // The timestamps come from the daemon, so do not trap on overflow.
-                let (seconds, isNonsense) = lag.newest.seconds.subtractingReportingOverflow(lag.has.seconds)
+                let (seconds, isNonsense) = lag.newest.seconds.subtractingReportingOverflow(lag.received.seconds)
                 return "\(lag.origin) (\(isNonsense ? 1 : max(seconds, 1))s)"
             }.joined(separator: ", ")
     }
@@ -44,7 +44,7 @@ enum ClusterStatus {
             if !node.node.conflict.isEmpty {
                 notes.append("\(node.node.id): another live node has this name, at \(node.node.conflict)")
             }
-            for problem in [node.store.clock, node.store.exchange] where !problem.isEmpty {
+            for problem in [node.store.clockProblem, node.store.syncError] where !problem.isEmpty {
                 notes.append("\(node.node.id): \(problem)")
             }
             return notes

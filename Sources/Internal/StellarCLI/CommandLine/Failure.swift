@@ -102,7 +102,7 @@ struct Failure: Error, Equatable, JSONMessage {
     var members: KeyValuePairs<String, any JSONValue> {
         let message = messages.joined(separator: "\n")
         return [
-            "error": message, "message": message, "code": Int64((code ?? status.code).rawValue), "notes": notes,
+            "message": message, "code": Int64((code ?? status.code).rawValue), "notes": notes,
             "exit_code": status.rawValue, "errors": diagnostics.nonEmpty,
             "missing_nodes": missingNodes.map(\.document).nonEmpty,
         ]

@@ -39,7 +39,7 @@ struct ImagesLogin: Verb {
         request.user = username
         request.password = String(decoding: try console.readSecret(prompt: "Password or token"), as: UTF8.self)
         try await withClient { try await $0.images.login(request) }
-        report(registry, "logged in", "All nodes are logged in to \(registry) as \(username)")
+        report(registry, "logged_in", "All nodes are logged in to \(registry) as \(username)")
     }
 }
 
@@ -63,6 +63,6 @@ struct ImagesLogout: Verb {
 
     func run() async throws {
         try await withClient { try await $0.images.logout(.with { $0.registry = registry }) }
-        report(registry, "logged out", "Logged out of \(registry)")
+        report(registry, "logged_out", "Logged out of \(registry)")
     }
 }

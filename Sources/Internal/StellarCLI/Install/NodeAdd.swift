@@ -239,7 +239,7 @@ private struct Enrollment {
         for line in NodeAdd.placementNotes(for: installer.name, groups: groups) { console.note(line.singleLine) }
         let apps = try await command.withClient(context.endpoint()) { try await $0.application.list() }
         let copied = apps.filter { app in
-            app.services.contains { service in
+            app.replicas.contains { service in
                 guard let group = groups[service.node], group != groups[installer.name] else { return false }
                 return (service.decodedSpec?.standby?.copies ?? 0) >= groups.values.count(where: { $0 == group })
             }

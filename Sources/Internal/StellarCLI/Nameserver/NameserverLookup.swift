@@ -37,7 +37,7 @@ struct NameserverLookup: Verb {
     }
 
     func run() async throws {
-        let response = try await withClient { try await $0.nameserver.ask(name ?? "", type: type, app: app) }
+        let response = try await withClient { try await $0.nameserver.resolve(name ?? "", type: type, app: app) }
         render(response) {
             guard !response.answers.isEmpty else { return "" }
             var table = Table("NAME", "TTL", "TYPE", "VALUE")

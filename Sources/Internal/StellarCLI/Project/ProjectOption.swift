@@ -123,7 +123,7 @@ extension Verb {
             do {
                 guard let app = try await withCluster(nil, { try await $0.existingApp(name) }) else { return nil }
                 return app.definition.decodedSpec?.services.map(\.name)
-                    ?? app.services.compactMap { ContainerID($0.name)?.service }
+                    ?? app.replicas.compactMap { ContainerID($0.name)?.service }
             } catch let error as RPCError where [.permissionDenied, .failedPrecondition].contains(error.code) {
                 // The login is limited to other apps, or the node was removed and serves only its logs and data.
                 return nil

@@ -48,7 +48,7 @@ struct Forward: Verb {
     func run() async throws {
         let name = try await resolver(project).target(name, for: .read)
         // Connections reach the daemon only once somebody uses the port, so check the name now.
-        guard try await !app(selectedBy: name).services.isEmpty else {
+        guard try await !app(selectedBy: name).replicas.isEmpty else {
             throw Failure("\(name) has 0 replicas", status: .notFound)
         }
         let ports = try await ForwardedPort.open(try ports.map { try ForwardedPort($0) })

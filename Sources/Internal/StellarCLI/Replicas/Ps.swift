@@ -70,7 +70,7 @@ struct Ps: AppVerb {
     }
 
     /// Formats the replica table. `now` is in seconds since 1970.
-    static func table(_ replicas: [RuntimeService], now: Int64, isWide: Bool = false) -> String {
+    static func table(_ replicas: [RuntimeReplica], now: Int64, isWide: Bool = false) -> String {
         let header = ["NAME", "NODE", "STATUS", "UPTIME", "RESTARTS", "ADDRESS", "IMAGE"]
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
         for replica in replicas {

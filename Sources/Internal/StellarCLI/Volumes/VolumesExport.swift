@@ -44,17 +44,18 @@ struct VolumesExport: Verb {
                 "stdout is a terminal; redirect the backup to a file: \(Remedy("volumes", "export")) … > data.tar"
             )
         }
-        let isWhole = try await withClient(limit: nil) { client in
-            try await client.volumes.backup(name, on: node ?? "", replaced: replaced) { responses in
-                var isWhole = false
-                for try await response in responses {
-                    switch response.content {
-                    case .data(let data): console.write(Array(data))
-                    case .digest: isWhole = true
-                    case nil: break
-                    }
+        var request = VolumeBackupRequest()
+        request.name = name
+        request.node = node ?? ""
+        request.replaced = replaced
+        var isWhole = false
+        try await withClient(limit: nil) { client in
+            try await client.volumes.backup(request) { response in
+                switch response.content {
+                case .data(let data): console.write(Array(data))
+                case .digest: isWhole = true
+                case nil: break
                 }
-                return isWhole
             }
         }
         guard isWhole else { throw Failure("the backup ended early, and is not complete") }

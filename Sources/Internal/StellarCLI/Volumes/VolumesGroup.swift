@@ -58,7 +58,7 @@ extension Verb {
 
 extension Console {
     /// Prints why replicas are waiting for their volumes, and how to recover. Shared volumes are listed once.
-    func noteVolumeProblems(of replicas: [RuntimeService]) {
+    func noteVolumeProblems(of replicas: [RuntimeReplica]) {
         for problem in Set(replicas.flatMap(\.status.volumeProblems)).sorted() { note(problem.singleLine) }
     }
 }

@@ -36,7 +36,7 @@ extension VolumeSeedStart: AppRequest {}
 extension VolumeIngestStart: AppRequest {}
 extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationGetRequest: AppRequest { var names: [String] { [name] } }
-extension NameserverAskRequest: AppRequest { var names: [String] { [app] } }
+extension NameserverResolveRequest: AppRequest { var names: [String] { [app] } }
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
 extension JobsLogsRequest: AppRequest { var names: [String] { [name] } }

@@ -50,8 +50,8 @@ struct ApplicationService: Sendable {
 
     private var streams: [RPCMethodHandler] {
         [
-            .serverStreaming(StellarMethods.Application.createStream) {
-                (request: ApplicationCreateRequest, writer: RPCResponseWriter<ApplicationCreateProgress>, call) in
+            .serverStreaming(StellarMethods.Application.create) {
+                (request: ApplicationCreateRequest, writer: RPCResponseWriter<ApplicationProgress>, call) in
                 let note: @Sendable (String) async throws -> Void = { text in
                     try await writer.send(.with { ($0.node, $0.message) = (apps.context.node.id, text) })
                 }
@@ -61,36 +61,36 @@ struct ApplicationService: Sendable {
                     try await create(request, by: $0, note: note, $1)
                 }
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
-            .serverStreaming(StellarMethods.Application.scaleStream) {
+            .serverStreaming(StellarMethods.Application.scale) {
                 (request: ApplicationScaleRequest, writer, call) in
                 let replicas = Int(clamping: request.replicas)
                 try await respond(writer, to: call, warnsOfProblems: true) {
                     try await apps.commands.run(.scale(request.name, replicas: replicas), by: $0, $1)
                 }
             },
-            .serverStreaming(StellarMethods.Application.stopStream) {
+            .serverStreaming(StellarMethods.Application.stop) {
                 (request: ApplicationStopRequest, writer, call) in
                 try await respond(writer, to: call, removes: true) {
                     try await apps.commands.run(.stop(request.name), by: $0, $1)
                 }
             },
-            .serverStreaming(StellarMethods.Application.startStream) {
+            .serverStreaming(StellarMethods.Application.start) {
                 (request: ApplicationStartRequest, writer, call) in
                 try await respond(writer, to: call, warnsOfProblems: true) {
                     try await apps.commands.run(.start(request.name), by: $0, $1)
                 }
             },
-            .serverStreaming(StellarMethods.Application.deleteStream) {
+            .serverStreaming(StellarMethods.Application.delete) {
                 (request: ApplicationDeleteRequest, writer, call) in
                 try await respond(writer, to: call, removes: true) {
                     try await apps.commands.run(.delete(request.name), by: $0, $1)
                 }
             },
-            .serverStreaming(StellarMethods.Application.restartStream) {
+            .serverStreaming(StellarMethods.Application.restart) {
                 (request: ApplicationRestartRequest, writer, call) in
                 try await respond(writer, to: call) { try await apps.restarts.restart(request.name, $1) }
             },
-            .serverStreaming(StellarMethods.Application.rollbackStream) {
+            .serverStreaming(StellarMethods.Application.rollback) {
                 (request: ApplicationRollbackRequest, writer, call) in
                 try await respond(writer, to: call, deploying: request.name) {
                     try await apps.commands.run(apps.change(for: request, by: $0), $1)
@@ -170,7 +170,7 @@ struct ApplicationService: Sendable {
     ///   - app: The app that the command deploys.
     ///   - removes: Whether the caller relies on the removed replicas being gone.
     func respond(
-        _ writer: RPCResponseWriter<ApplicationCreateProgress>,
+        _ writer: RPCResponseWriter<ApplicationProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
@@ -212,7 +212,7 @@ struct ApplicationService: Sendable {
                 outcome.warn(await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after))
             }
         }
-        var message = ApplicationCreateProgress()
+        var message = ApplicationProgress()
         message.result = outcome.result
         if let desired, let revision = AppHistory(of: desired.app.name, in: apps.context.store).current(in: desired) {
             message.result.version = UInt32(clamping: revision.number)

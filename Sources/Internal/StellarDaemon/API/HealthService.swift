@@ -63,16 +63,9 @@ struct HealthService: Sendable {
             health.diskUsage = await HealthDiskUsage.measure(dataDirectory: dataDirectory, runtime: runtime)
         }
         guard detail != .problems, detail != .disk else { return health }
-        health.peers = await peers().map(HealthPeer.init)
+        health.peers = await peers().map(\.id)
         let unanswered = await gossip?.unansweredPings() ?? []
-        health.indirectPeers = health.peers.map(\.id).filter(unanswered.contains)
+        health.indirectPeers = health.peers.filter(unanswered.contains)
         return health
-    }
-}
-
-extension HealthPeer {
-    fileprivate init(_ node: NodeView) {
-        self.init()
-        (id, address, labels) = (node.id, node.address, node.labels.dictionary)
     }
 }

@@ -303,6 +303,5 @@ extension RuntimeImage {
         id = ImageReference(info.name)?.unpinned.description ?? info.name
         digest = info.digest
         size = info.size
-        if let created = info.created { createdAt = Google_Protobuf_Timestamp(date: created) }
     }
 }

@@ -25,15 +25,14 @@ struct NameserverService: Sendable {
                 },
                 .unary(StellarMethods.Nameserver.lookup) { (request: NameserverLookupRequest, _) in
                     var response = NameserverLookupResponse()
-                    response.name = request.query
                     response.records = directory.records(of: request.query).map(NameserverRecord.init)
                     return response
                 },
-                .unary(StellarMethods.Nameserver.ask) { (request: NameserverAskRequest, _) in
+                .unary(StellarMethods.Nameserver.resolve) { (request: NameserverResolveRequest, _) in
                     let type = request.type.isEmpty ? "A" : request.type
                     let app = request.app.isEmpty ? nil : request.app
                     let answer = try await nameserver.ask(request.name, type: type, app: app)
-                    var response = NameserverAskResponse()
+                    var response = NameserverResolveResponse()
                     (response.code, response.explanation) = (answer.code, answer.explanation)
                     response.answers = answer.records.map { record in
                         .with {

@@ -34,10 +34,7 @@ struct NetworkService: Sendable {
             .unary(StellarMethods.Network.allocateIP) { (request: NetworkAllocateIPRequest, _) in
                 try ContainerNetwork.checkID(request.id)
                 let allocated = try await addresses.allocate([request.id], node: request.node)
-                var response = NetworkAllocateIPResponse()
-                response.ip = allocated[request.id]?.description ?? ""
-                response.node = request.node
-                return response
+                return NetworkAllocateIPResponse.with { $0.ip = allocated[request.id]?.description ?? "" }
             },
             .unary(StellarMethods.Network.getIP) { (request: NetworkGetIPRequest, _) in
                 var response = NetworkGetIPResponse()

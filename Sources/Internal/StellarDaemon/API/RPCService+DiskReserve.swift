@@ -7,8 +7,8 @@ import StellarSystem
 extension RPCService {
     /// The methods that free disk space.
     private static let methodsThatFreeSpace: Set<RPCMethod> = [
-        StellarMethods.Application.deleteStream,
-        StellarMethods.Application.stopStream,
+        StellarMethods.Application.delete,
+        StellarMethods.Application.stop,
         StellarMethods.Images.delete,
         StellarMethods.Images.prune,
         StellarMethods.Volumes.delete,

@@ -11,14 +11,13 @@ extension SlotProgress {
     /// Converts the progress update to a protobuf message.
     ///
     /// - Parameter own: This node's ID, used if the update does not name a node.
-    func message(own: String) -> ApplicationCreateProgress {
-        var message = ApplicationCreateProgress()
+    func message(own: String) -> ApplicationProgress {
+        var message = ApplicationProgress()
         message.replica = id.description
         message.node = node.isEmpty ? own : node
-        message.state = state.rawValue
+        message.state = state == .stopped ? restingState.nonEmpty ?? RestingState.completed.rawValue : state.rawValue
         message.message = self.message
         message.log = log
-        message.restingState = restingState
         message.version = version?.rawValue ?? ""
         if let pull {
             message.layer = pull.layer
@@ -31,10 +30,11 @@ extension SlotProgress {
     }
 
     /// Returns nil if the message has no valid replica ID, or has a state that this version does not know.
-    init?(_ message: ApplicationCreateProgress) {
-        guard let id = ContainerID(message.replica), let state = SlotState(rawValue: message.state) else { return nil }
+    init?(_ message: ApplicationProgress) {
+        let state = ReplicaState(apiWord: message.state).flatMap { SlotState(rawValue: $0.rawValue) }
+        guard let id = ContainerID(message.replica), let state else { return nil }
         self.init(id: id, node: message.node, state: state, message: message.message, log: message.log)
-        restingState = message.restingState
+        if state == .stopped { restingState = message.state }
         guard !message.layerStatus.isEmpty else { return }
         pull = PullStep(
             layer: message.layer,

@@ -147,10 +147,10 @@ struct AppsSnapshot: Sendable {
             }
         }
         var message = message(desired)
-        for index in message.services.indices {
+        for index in message.replicas.indices {
             // The replica has not been placed yet, so show a node only if the service is pinned to one.
-            message.services[index].node = service(desired, message.services[index])?.node ?? ""
-            message.services[index].status = RuntimeReplicaStatus.with { status in
+            message.replicas[index].node = service(desired, message.replicas[index])?.node ?? ""
+            message.replicas[index].status = RuntimeReplicaStatus.with { status in
                 status.state = SlotState.pulling.rawValue
                 status.reason = pullMessage(for: command)
             }
@@ -158,7 +158,7 @@ struct AppsSnapshot: Sendable {
         return message
     }
 
-    private func service(_ desired: DesiredApp, _ message: RuntimeService) -> Service? {
+    private func service(_ desired: DesiredApp, _ message: RuntimeReplica) -> Service? {
         ContainerID(message.name).flatMap { desired.app.service(named: $0.service) }
     }
 
@@ -171,7 +171,7 @@ struct AppsSnapshot: Sendable {
         store.serverErrors(of: app, on: Array(nodes.values).availableIDs)
     }
 
-    /// Returns the API message for an app. It has one `Service` per replica, named after the replica's ID.
+    /// Returns the API message for an app.
     func message(_ desired: DesiredApp) -> ApplicationApp {
         var message = ApplicationApp()
         message.name = desired.app.name
@@ -190,18 +190,18 @@ struct AppsSnapshot: Sendable {
             message.failure.reason = failure.reason
         }
         let shapes = Self.shapes(desired.app, desired.images)
-        var former: [ContainerID: RuntimeService] = [:]
+        var former: [ContainerID: RuntimeReplica] = [:]
         for form in desired.rollout?.former ?? [] where !form.slots.isEmpty {
             let shapes = Self.shapes(form.release.app, form.release.images)
             for slot in form.slots { former[slot] = shapes[slot.service] }
         }
         let volumeProblems = volumeProblems(of: desired)
-        message.services = desired.assignment.entries.compactMap { id, node in
+        message.replicas = desired.assignment.entries.compactMap { id, node in
             guard var item = former[id] ?? shapes[id.service] else { return nil }
             item.name = id.description
             item.node = node
             item.status = status(of: id, on: node)
-            item.status.former = former[id] != nil
+            item.status.outdated = former[id] != nil
             if let problems = volumeProblems[id] {
                 item.status.volumeProblems = problems
                 let lastReport = whyStateIsUnknown(on: node) == nil ? [] : [item.status.reason]
@@ -217,10 +217,10 @@ struct AppsSnapshot: Sendable {
     }
 
     /// Returns a template message for each service, with the fields that all its replicas share.
-    private static func shapes(_ app: App, _ images: [String: String]) -> [String: RuntimeService] {
-        var shapes: [String: RuntimeService] = [:]
+    private static func shapes(_ app: App, _ images: [String: String]) -> [String: RuntimeReplica] {
+        var shapes: [String: RuntimeReplica] = [:]
         for service in app.services {
-            var shape = RuntimeService(service)
+            var shape = RuntimeReplica(service)
             shape.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
             shape.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
                 "\($0.key)=\($0.value)"
@@ -245,9 +245,9 @@ struct AppsSnapshot: Sendable {
             return message
         }
         message.state = status.isRestartInProgress ? SlotState.restarting.rawValue : status.state.rawValue
+        if status.state == .known(.stopped) { message.state = (status.restingState ?? .known(.completed)).rawValue }
         message.pid = status.pid
         message.reason = status.reason
-        message.restingState = status.restingState?.rawValue ?? ""
         message.health = status.health?.rawValue ?? ""
         message.healthReason = status.healthReason ?? ""
         return message

@@ -92,12 +92,12 @@ struct RemoteNode: AppNode {
         }
         let all = (try? found.first?.result.get()) ?? []
         // If the process printed nothing, all lines are from an earlier one, which may have been another version.
-        let recent = all.filter { !$0.hasRun || $0.run.seconds >= since / 1000 - Self.startTimeTolerance }
+        let recent = all.filter { !$0.hasStartedAt || $0.startedAt.seconds >= since / 1000 - Self.startTimeTolerance }
         let start = LogStarts.nearest(to: since, in: recent.map(\.runNanoseconds)) ?? 0
         let records = recent.drop { $0.runNanoseconds < start }.map {
             LogRecord(
                 time: $0.nanoseconds,
-                stream: $0.error ? .stderr : .stdout,
+                stream: $0.isStderr ? .stderr : .stdout,
                 isEnd: !$0.partial,
                 text: Array($0.text)
             )

@@ -97,7 +97,6 @@ package enum IPAMPlugin {
                 NetworkAllocateIPRequest.with {
                     $0.id = target.containerID
                     $0.node = target.nodeID
-                    $0.subnetCidr = subnet
                 }
             )
             return try IPAMPluginResult(
@@ -132,7 +131,6 @@ package enum IPAMPlugin {
                 StellarMethods.Network.releaseIP,
                 NetworkReleaseIPRequest.with {
                     $0.id = target.containerID
-                    $0.ip = held
                     $0.node = target.nodeID
                 }
             )

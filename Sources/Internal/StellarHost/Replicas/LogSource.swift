@@ -139,13 +139,13 @@ final class ReplicaLog: LogSource {
             let subject = subject(of: record)
             message.replica = id ?? String(decoding: subject, as: UTF8.self)
             message.node = node
-            (message.error, message.partial) = (record.stream == .stderr, !record.isEnd)
+            (message.isStderr, message.partial) = (record.stream == .stderr, !record.isEnd)
             let event = id == nil ? EventLog.parse(record.text.dropFirst(subject.count + 1)) : nil
             message.text = .init(event?.text ?? record.text[...])
             if let event { (message.eventType, message.eventFields) = (event.type, event.fields) }
             guard record.time > 0 else { return }
             message.time = Self.timestamp(record.time)
-            if let start = starts.last(where: { $0 <= record.time }) { message.run = Self.timestamp(start) }
+            if let start = starts.last(where: { $0 <= record.time }) { message.startedAt = Self.timestamp(start) }
         }
     }
 }
@@ -154,7 +154,7 @@ extension ReplicaLogRecord {
     /// The record's time in nanoseconds since 1970; 0 if it is unknown.
     package var nanoseconds: Int64 { Self.nanoseconds(of: time) }
     /// The start time of the process that printed the record, in nanoseconds since 1970.
-    package var runNanoseconds: Int64 { Self.nanoseconds(of: run) }
+    package var runNanoseconds: Int64 { Self.nanoseconds(of: startedAt) }
 
     private static func nanoseconds(of time: Google_Protobuf_Timestamp) -> Int64 {
         max(min(time.seconds, Int64.max / 1_000_000_000 - 1), 0) * 1_000_000_000 + Int64(time.nanos)

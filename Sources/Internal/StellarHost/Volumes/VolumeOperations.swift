@@ -76,10 +76,10 @@ package struct VolumeOperations: Sendable {
         let (id, node) = try await apps.volumes(for: requester).backupSource(request.name, on: request.node.nonEmpty)
         guard node == own else {
             let client = try await cluster.client(of: node, for: requester)
-            return try await client.volumes.backup("\(id)", on: node, replaced: request.replaced) {
-                archive in
-                for try await response in archive { try await responses.send(response) }
-            }
+            var request = request
+            request.name = "\(id)"
+            request.node = node
+            return try await client.volumes.backup(request) { try await responses.send($0) }
         }
         guard let status = try await keeper.disk.volumes(of: id.app).first(where: { $0.volume == id }) else {
             throw StellarError(

@@ -49,11 +49,11 @@ extension ApplicationApp {
     var withoutSecrets: ApplicationApp {
         var app = self
         // The replicas of a service share a spec, so decode each spec once.
-        var redacted: [String: RuntimeService] = [:]
-        app.services = services.map { replica in
+        var redacted: [String: RuntimeReplica] = [:]
+        app.replicas = replicas.map { replica in
             var visible =
-                redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeService($0.withoutFreeText) }
-                ?? RuntimeService()
+                redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeReplica($0.withoutFreeText) }
+                ?? RuntimeReplica()
             redacted[replica.spec] = visible
             visible.name = replica.name
             visible.node = replica.node

@@ -19,8 +19,8 @@ extension ClusterOperations {
         status.entries = UInt64(snapshot.entries)
         status.synced = store.hasSynced
         status.quarantined = snapshot.quarantined.map(\.message)
-        status.clock = ClockCheck.problem(store.clockOffsets) ?? ""
-        status.exchange = store.exchangeProblem ?? ""
+        status.clockProblem = ClockCheck.problem(store.clockOffsets) ?? ""
+        status.syncError = store.exchangeProblem ?? ""
         return status
     }
 
@@ -46,7 +46,7 @@ extension ClusterOperations {
         return newest.filter { (seen[$0.key] ?? 0) < $0.value }.sorted { $0.key < $1.key }.map { origin, stamp in
             var lag = ClusterStoreLag()
             lag.origin = origin
-            if let has = seen[origin] { lag.has = StoreStamp(rawValue: has).timestamp }
+            if let has = seen[origin] { lag.received = StoreStamp(rawValue: has).timestamp }
             lag.newest = StoreStamp(rawValue: stamp).timestamp
             return lag
         }
