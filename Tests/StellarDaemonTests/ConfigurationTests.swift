@@ -69,10 +69,7 @@ import Testing
         (#"{"NodeLabels": {"a": true}}"#, "f: NodeLabels.a: expected a string, found true"),
         (#"{"ProxyHTTPPort": 70000}"#, "f: ProxyHTTPPort: 70000 is not a port (1-65535)"),
         (#"{"ConnectionType": "wifi"}"#, #"f: ConnectionType: unknown value "wifi"; use local, lan or wan"#),
-        (
-            #"{"ProxyHealthcheckInterval": "5"}"#,
-            #"f: ProxyHealthcheckInterval: "5" is not a duration such as 5s or 1m30s"#
-        ),
+        (#"{"CNITimeout": "5"}"#, #"f: CNITimeout: "5" is not a duration such as 5s or 1m30s"#),
         (#"{"NodeID": "a", "nodeID": "b"}"#, "f: NodeID: given twice"),
         ("[]", "f: expected an object, found a list"),
     ])

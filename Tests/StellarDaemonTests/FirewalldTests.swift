@@ -29,6 +29,13 @@ struct FirewalldTests {
         )
     }
 
+    @Test func onlyWireGuardNeedsASecondInterface() {
+        var configuration = DaemonConfiguration(hostName: "a", address: "10.0.0.1")
+        #expect(configuration.interfaces == ["stellar0"])
+        configuration.overlay = .wireguard
+        #expect(configuration.interfaces == ["stellar0", "wg-stellar0"])
+    }
+
     @Test func findsWhatTheOwnerHasOpened() {
         let found = firewalld(
             zones: "iifname \"stellar0\" goto filter_IN_trusted\ngoto filter_IN_public",

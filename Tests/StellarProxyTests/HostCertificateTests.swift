@@ -24,13 +24,7 @@ struct HostCertificateTests {
     }
 
     @Test func splitDNSNeedsNATAndProofOfTheName() throws {
-        var settings = NodeProxy.Settings(
-            httpPort: 80,
-            httpsPort: 443,
-            trustedProxies: [],
-            authority: ACMEAuthority(),
-            probeLimit: .zero
-        )
+        var settings = NodeProxy.Settings(httpPort: 80, httpsPort: 443, trustedProxies: [], authority: ACMEAuthority())
         var served = routes(["shop.org", "api.github.com", "own.org", "*.blog.org"])
         served.use(added: ["own.org": "/own.pem"])
         let split = try #require(SplitDNS(localAddresses: ["2001:db8::7", "192.168.0.7"], settings: settings))

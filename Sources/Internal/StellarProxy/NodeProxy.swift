@@ -19,21 +19,12 @@ package actor NodeProxy {
         /// The CIDR ranges of the CDNs and load balancers in front of this node.
         var trustedProxies: [String]
         package var authority: ACMEAuthority
-        /// The connect timeout of `sctl proxy list`.
-        package var probeLimit: Duration
 
-        package init(
-            httpPort: Int,
-            httpsPort: Int,
-            trustedProxies: [String],
-            authority: ACMEAuthority,
-            probeLimit: Duration
-        ) {
+        package init(httpPort: Int, httpsPort: Int, trustedProxies: [String], authority: ACMEAuthority) {
             self.httpPort = httpPort
             self.httpsPort = httpsPort
             self.trustedProxies = trustedProxies
             self.authority = authority
-            self.probeLimit = probeLimit
         }
     }
 

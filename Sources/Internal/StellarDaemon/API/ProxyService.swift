@@ -127,10 +127,7 @@ struct ProxyService: Sendable {
 
     private func backends(for caller: Caller) async -> [ProxyBackend] {
         let routes = await proxy.routes.routes.filter { caller.covers(name: $0.value.app) }
-        let latencies = await UpstreamCheck.latencies(
-            of: Set(routes.values.flatMap(\.backends)),
-            within: proxy.settings.probeLimit
-        )
+        let latencies = await UpstreamCheck.latencies(of: Set(routes.values.flatMap(\.backends)))
         let requests = await proxy.requests()
         return routes.sorted { $0.key.description < $1.key.description }.map { place, route in
             .with { backend in
@@ -146,13 +143,9 @@ struct ProxyService: Sendable {
                     .with { message in
                         message.address = "http://\(upstream)"
                         message.requests = UInt32(clamping: requests[upstream] ?? 0)
-                        switch latencies[upstream] {
-                        case .success(let latency):
-                            message.status = ProxyUpstream.up
-                            message.latency = Google_Protobuf_Duration(clamping: latency)
-                        case .failure(let error): message.status = error.reason
-                        case nil: message.status = "not checked"
-                        }
+                        let latency = latencies[upstream]
+                        message.status = latency == nil ? "cannot connect" : ProxyUpstream.up
+                        if let latency { message.latency = Google_Protobuf_Duration(clamping: latency) }
                     }
                 }
             }
@@ -197,35 +190,22 @@ extension HostCertificate {
 
 /// Connects to replicas, as the proxy does for a request.
 private enum UpstreamCheck {
-    struct Failure: Error {
-        var reason: String
-    }
-
     /// The maximum number of concurrent connections.
     private static let maximumAtOnce = 64
+    private static let connectLimit = Duration.seconds(5)
 
-    static func latencies(
-        of backends: Set<ProxyTarget>,
-        within limit: Duration
-    ) async -> [ProxyTarget: Result<Duration, Failure>] {
-        await withTaskGroup(of: (ProxyTarget, Result<Duration, Failure>).self) { group in
-            var results: [ProxyTarget: Result<Duration, Failure>] = [:]
+    /// The time that it takes to connect to each replica, without those that do not accept the connection.
+    static func latencies(of backends: Set<ProxyTarget>) async -> [ProxyTarget: Duration] {
+        await withTaskGroup(of: (ProxyTarget, Duration?).self) { group in
+            var results: [ProxyTarget: Duration] = [:]
             for (number, backend) in backends.sorted().enumerated() {
-                if number >= maximumAtOnce, let (done, result) = await group.next() { results[done] = result }
-                group.addTask { (backend, await latency(of: backend, within: limit)) }
+                if number >= maximumAtOnce, let (done, latency) = await group.next() { results[done] = latency }
+                group.addTask {
+                    (backend, try? await ContinuousClock().measure { try await backend.connect(within: connectLimit) })
+                }
             }
-            for await (backend, result) in group { results[backend] = result }
+            for await (backend, latency) in group { results[backend] = latency }
             return results
-        }
-    }
-
-    private static func latency(of backend: ProxyTarget, within limit: Duration) async -> Result<Duration, Failure> {
-        let start = ContinuousClock.now
-        do {
-            try await backend.connect(within: limit)
-            return .success(ContinuousClock.now - start)
-        } catch {
-            return .failure(Failure(reason: "cannot connect"))
         }
     }
 }

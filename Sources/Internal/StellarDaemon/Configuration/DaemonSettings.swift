@@ -10,7 +10,7 @@ package struct DaemonSettings: Sendable {
     /// All settings, in the order in which `stellar config` prints them.
     static let all = Mirror(reflecting: shared).children.compactMap { $0.value as? any AnySetting }
     /// Keys that the files of the original Stellar contain, and that have no effect.
-    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress"]
+    static let ignoredKeys = ["eventsaddress", "eventsclusteraddress", "eventshttpaddress", "proxyhealthcheckinterval"]
     static let ports = 1...65_535
 
     let nodeID: Setting<String> = Setting(
@@ -283,13 +283,6 @@ package struct DaemonSettings: Sendable {
             The IPv4 range for containers. It is divided into 1024 subnets, one per node. Use the same value on all \
             nodes. If you change it, the node gets a new subnet and its containers restart.
             """
-    )
-    /// How long `sctl proxy list` waits for a replica to respond.
-    let proxyHealthcheckInterval = Setting(
-        "ProxyHealthcheckInterval",
-        default: Duration.seconds(5),
-        flag: .hidden("proxy-healthcheck-interval"),
-        help: nil
     )
     let clusterName = Setting(
         "ClusterName",

@@ -20,18 +20,10 @@ package enum DefaultConfiguration {
     }
 
     /// Loads the daemon's configuration. Flags override the file, which overrides the defaults.
-    ///
-    /// In the original Stellar, `-c` first meant containerd's socket and later the configuration file. A value that
-    /// names a regular file is treated as the configuration file.
     package static func load(
         file: String?,
         flags: ServerFlag.Arguments
     ) throws(ConfigurationError) -> DaemonConfiguration {
-        var (file, flags) = (file, flags)
-        if file == nil, let path = flags["containerd-addr"]?.last, isRegularFile(path) {
-            file = path
-            flags["containerd-addr"] = nil
-        }
         var configuration = defaults(interface: nil)
         if let namespace = environmentVariable("CONTAINERD_NAMESPACE") { configuration.namespace = namespace }
         if let token = environmentVariable("STELLAR_JOIN") { configuration.joinToken = token }
@@ -44,11 +36,6 @@ package enum DefaultConfiguration {
     private static func defaults(interface: String?) -> DaemonConfiguration {
         let configured = AddressDetection.choose(from: AddressDetection.candidates(), interface: interface)
         return DaemonConfiguration(hostName: AddressDetection.hostName(), address: configured)
-    }
-
-    private static func isRegularFile(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
     private static func read(_ path: String) throws(ConfigurationError) -> [UInt8] {

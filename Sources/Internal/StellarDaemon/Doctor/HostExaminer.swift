@@ -225,7 +225,7 @@ struct HostExaminer: Sendable {
         let udp = [configuration.proxyHTTPSPort, isTunneled ? Int(configuration.wireguardPort) : gossip]
         return Firewalld(
             table: String(decoding: table, as: UTF8.self),
-            interfaces: [configuration.bridge, "\(isTunneled ? "wg" : "vx")-\(configuration.bridge)"],
+            interfaces: configuration.interfaces,
             ports: tcp.compactMap(\.self).map { ($0, "tcp") } + udp.compactMap(\.self).map { ($0, "udp") }
         )
     }
@@ -233,13 +233,9 @@ struct HostExaminer: Sendable {
     private func nodePorts() -> [String] {
         let api = HostPort(configuration.grpcAddress).map { "\($0.port)/tcp (API)" }
         let gossip = HostPort(configuration.clusterAddress).map { "\($0.port)/tcp and udp (gossip)" }
-        let overlay: String? =
-            switch configuration.overlay {
-            case .routes: nil
-            case .wireguard: "\(configuration.wireguardPort)/udp (WireGuard)"
-            }
+        let tunnel = "\(configuration.wireguardPort)/udp (WireGuard)"
         // With WireGuard, gossip runs inside the tunnels.
-        return [api, configuration.overlay == .wireguard ? nil : gossip, overlay].compactMap(\.self)
+        return [api, configuration.overlay == .wireguard ? tunnel : gossip].compactMap(\.self)
     }
 
     private func heldPorts() -> [Examination.HeldPort] {
@@ -278,4 +274,9 @@ struct HostExaminer: Sendable {
         await client.rpc.close()
         return found
     }
+}
+
+extension DaemonConfiguration {
+    /// The network interfaces that the daemon creates.
+    var interfaces: [String] { [self.bridge] + (self.overlay == .wireguard ? ["wg-\(self.bridge)"] : []) }
 }

@@ -165,8 +165,7 @@ struct DaemonParts: Sendable {
                     roots: configuration.proxyACMERoots,
                     email: configuration.proxyTLSEmail,
                     account: configuration.proxyACMEAccount
-                ),
-                probeLimit: configuration.proxyHealthcheckInterval
+                )
             ),
             process: process,
             cache: cache,

@@ -94,11 +94,7 @@ struct NetworkArea: Sendable {
         _ configuration: DaemonConfiguration
     ) -> [(PublishedPort.Transport, Int, ClusterListener)] {
         let (api, gossip) = (HostPort(configuration.grpcAddress), HostPort(configuration.clusterAddress))
-        let overlay: Int? =
-            switch configuration.overlay {
-            case .routes: nil
-            case .wireguard: configuration.wireguardPort
-            }
+        let overlay = configuration.overlay == .wireguard ? configuration.wireguardPort : nil
         let ports: [(PublishedPort.Transport, Int?, ClusterListener)] = [
             (.tcp, api?.port, .api), (.tcp, gossip?.port, .gossip), (.udp, gossip?.port, .gossip),
             (.udp, overlay, .wireguard),
@@ -107,7 +103,7 @@ struct NetworkArea: Sendable {
     }
 
     private static func settings(_ configuration: DaemonConfiguration) throws -> NodeNetwork.Settings {
-        return NodeNetwork.Settings(
+        NodeNetwork.Settings(
             node: configuration.nodeID,
             network: try IPv4Subnet.parse(configuration.subnet),
             address: HostPort(configuration.advertiseAddress).flatMap { IPv4Address($0.host) },
