@@ -54,7 +54,7 @@ struct ReconcilerTests {
             let daemon = try await SimulatedDaemon(own, on: node.host, database: node.database, peers: peers)
             let id = ContainerID(app: "demo", service: "web", replica: 1)
             daemon.reconciler.announceKnown()
-            await expectEqual(daemon.reconciler.picture([:]).status(id, on: own.id)?.state, .known(.running))
+            await expectEqual(daemon.reconciler.snapshot([:]).status(id, on: own.id)?.state, .known(.running))
             await daemon.reconciler.send(id) { $0.apply(nil) + $0.requestRemoval() }
             await expectNotNil(daemon.reconciler.machines[id]?.withdrawn)
         }

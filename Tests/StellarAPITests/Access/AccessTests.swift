@@ -40,8 +40,7 @@ import Testing
                 continue
             }
             let isForNodes = path.hasPrefix("/io.stellar.peer.v1.")
-            #expect(MethodAccess.isKnown(method) != isForNodes, "\(path)")
-            if isForNodes { #expect(MethodAccess.needed(for: method) == .role(.node), "\(path)") }
+            #expect((MethodAccess.needed(for: method) == .role(.node)) == isForNodes, "\(path)")
         }
     }
 

@@ -115,11 +115,6 @@ import Testing
         #expect(throws: AppFileErrors.self) { try App(request: ApplicationCreateRequest()) }
     }
 
-    @Test func nodes() {
-        let node = Node(id: "ctr-00", address: "10.0.1.33:9000", labels: ["zone": "a"])
-        #expect(Node(ClusterNode(node)) == node)
-    }
-
     @Test func records() throws {
         let options = Record.SRVOptions(service: "web", protocol: "http", port: 8080)
         let srv = Record(type: .srv, name: "a.b.0.stellar", value: "a.b.0.stellar", options: options)

@@ -44,7 +44,7 @@ struct RemedyTests {
         console.warn(message)
         console.show(message)
         console.print(message)
-        ProgressReporter(console: console, mode: .none).report(ProgressEvent(slot: "a.b.0", log: [message]))
+        ProgressReporter(console: console, mode: .none).report(ProgressEvent(name: "a.b.0", log: [message]))
         #expect(transcript.error == "\(rendered)\nwarning: \(rendered)\na.b.0 | \(message)\n")
         #expect(transcript.out == "\(rendered)\(message)\n")
     }

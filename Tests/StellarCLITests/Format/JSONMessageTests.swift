@@ -22,22 +22,22 @@ struct JSONMessageTests {
     @Test("Members keep their order, and only empty strings and missing values are omitted")
     func members() {
         #expect(
-            Sample().jsonText(indent: 1) == #"""
+            Sample().jsonText() == #"""
                 {
-                 "b": "x\"\\\n\u0001\u009bé",
-                 "a": 0,
-                 "number": 9223372036854775807,
-                 "negative": -3,
-                 "list": [],
-                 "words": [
-                  "k",
-                  "l"
-                 ],
-                 "no": false,
-                 "map": {
-                  "k": "2",
-                  "z": "1"
-                 }
+                  "b": "x\"\\\n\u0001\u009bé",
+                  "a": 0,
+                  "number": 9223372036854775807,
+                  "negative": -3,
+                  "list": [],
+                  "words": [
+                    "k",
+                    "l"
+                  ],
+                  "no": false,
+                  "map": {
+                    "k": "2",
+                    "z": "1"
+                  }
                 }
                 """#
         )

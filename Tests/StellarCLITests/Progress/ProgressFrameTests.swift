@@ -11,7 +11,7 @@ struct ProgressFrameTests {
         var model = ProgressModel()
         _ = model.apply(
             ProgressEvent(
-                slot: "example.redis.0",
+                name: "example.redis.0",
                 node: "ctr-00",
                 state: "pulling",
                 image: "docker.io/library/redis:7",
@@ -22,7 +22,7 @@ struct ProgressFrameTests {
             )
         )
         _ = model.apply(ProgressEvent(layer: "sha256:ffffffffffffffff", layerStatus: "exists", total: 3))
-        _ = model.apply(ProgressEvent(slot: "example.web.0", state: "running"))
+        _ = model.apply(ProgressEvent(name: "example.web.0", state: "running"))
         return model
     }
 
@@ -71,18 +71,18 @@ struct ProgressFrameTests {
     @Test func aRollbackInPlaceKeepsTheFailure() {
         var model = ProgressModel()
         let events = [
-            ProgressEvent(slot: "a.web.7", state: "pulling"),
-            ProgressEvent(slot: "a.db", state: "waiting", message: "waiting for cache"),
-            ProgressEvent(slot: "a.db", state: "starting"),
-            ProgressEvent(slot: "a.db.0", state: "creating", version: .new),
+            ProgressEvent(name: "a.web.7", state: "pulling"),
+            ProgressEvent(name: "a.db", state: "waiting", message: "waiting for cache"),
+            ProgressEvent(name: "a.db", state: "starting"),
+            ProgressEvent(name: "a.db.0", state: "creating", version: .new),
             ProgressEvent(
-                slot: "a.db.0",
+                name: "a.db.0",
                 state: "failed",
                 version: .new,
                 message: "its database files are incompatible"
             ),
-            ProgressEvent(slot: "a.db.0", state: "creating", version: .old),
-            ProgressEvent(slot: "a.db.0", state: "running", version: .old),
+            ProgressEvent(name: "a.db.0", state: "creating", version: .old),
+            ProgressEvent(name: "a.db.0", state: "running", version: .old),
         ]
         for (index, event) in events.enumerated() { _ = model.apply(event, at: .seconds(index * index)) }
         #expect(
@@ -96,7 +96,7 @@ struct ProgressFrameTests {
     @Test func aReasonIsNeverCutOff() {
         let reason = "wget: 服务器 returned " + String(repeating: "x", count: 90) + " 404"
         var model = ProgressModel()
-        _ = model.apply(ProgressEvent(slot: "a.b.0", state: "starting", message: reason))
+        _ = model.apply(ProgressEvent(name: "a.b.0", state: "starting", message: reason))
         for columns in 3...150 {
             let lines = ProgressFrame.lines(model, size: TerminalSize(columns: columns, rows: 200))
             #expect(lines.allSatisfy { $0.displayWidth < columns })

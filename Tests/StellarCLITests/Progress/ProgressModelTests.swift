@@ -18,7 +18,7 @@ struct ProgressModelTests {
         on node: String = "n1"
     ) -> ProgressEvent {
         ProgressEvent(
-            slot: slot,
+            name: slot,
             node: node,
             state: "pulling",
             image: "r/x:1@sha256:0123",
@@ -33,11 +33,11 @@ struct ProgressModelTests {
     func plain() {
         #expect(
             lines([
-                ProgressEvent(slot: "a.b.0", node: "n1", state: "pulling"), pull("", "resolving"), pull("", "resolved"),
+                ProgressEvent(name: "a.b.0", node: "n1", state: "pulling"), pull("", "resolving"), pull("", "resolved"),
                 pull("sha256:a", "downloading", 1, 2000), pull("sha256:b", "downloading", 1, 500),
                 pull("sha256:a", "downloading", 900, 2000), pull("sha256:a", "done", 2000, 2000),
                 pull("sha256:b", "exists", 0, 500), pull("", "done"),
-                ProgressEvent(slot: "a.b.0", state: "starting"), ProgressEvent(slot: "a.b.0", state: "running"),
+                ProgressEvent(name: "a.b.0", state: "starting"), ProgressEvent(name: "a.b.0", state: "running"),
             ]) == [
                 "a.b.0: pulling on n1", "r/x:1 on n1: pulling", "r/x:1 on n1: done (2.5 kB)", "a.b.0: starting on n1",
                 "a.b.0: running on n1",
@@ -58,7 +58,7 @@ struct ProgressModelTests {
     func failure() {
         var model = ProgressModel()
         let lines = model.apply(
-            ProgressEvent(slot: "a.b.0", state: "failed", message: "exit code 1", log: ["cannot open x", "bye"])
+            ProgressEvent(name: "a.b.0", state: "failed", message: "exit code 1", log: ["cannot open x", "bye"])
         )
         #expect(lines == ["a.b.0: failed: exit code 1", "a.b.0 | cannot open x", "a.b.0 | bye"])
         #expect(model.hasFailed)
@@ -68,10 +68,10 @@ struct ProgressModelTests {
     func bounded() {
         var model = ProgressModel()
         for number in 0..<(ProgressModel.limit + 50) {
-            _ = model.apply(ProgressEvent(slot: "s\(number)", state: "x", layer: "l", layerStatus: "y"))
+            _ = model.apply(ProgressEvent(name: "s\(number)", state: "x", layer: "l", layerStatus: "y"))
         }
         #expect(model.rows.count == ProgressModel.limit)
         #expect(model.downloads.count == ProgressModel.limit)
-        #expect(model.apply(ProgressEvent(slot: "s1", state: "running")) == ["s1: running"])
+        #expect(model.apply(ProgressEvent(name: "s1", state: "running")) == ["s1: running"])
     }
 }

@@ -18,7 +18,7 @@ struct CopyTests {
     ])
     func splitsPathIntoDirectoryAndName(path: String, folder: String, name: String) {
         let parts = Copy.parts(of: path)
-        #expect(parts.folder == folder && parts.name == name, "\(parts)")
+        #expect(parts.directory == folder && parts.name == name, "\(parts)")
     }
 
     /// The container's `tar` is untrusted, and can send any archive.

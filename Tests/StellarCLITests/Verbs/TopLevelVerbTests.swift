@@ -181,7 +181,7 @@ struct TopLevelVerbTests {
 
     @Test func aPullShowsNoBarWhileUnpacking() {
         var model = ProgressModel()
-        var event = ProgressEvent(slot: "a.b.0", node: "n", image: "i", layer: "l", layerStatus: "unpacking")
+        var event = ProgressEvent(name: "a.b.0", node: "n", image: "i", layer: "l", layerStatus: "unpacking")
         event.offset = 100
         event.total = 100
         _ = model.apply(event)

@@ -14,9 +14,6 @@ public enum MethodAccess: Sendable, Hashable {
         table[method.path] ?? .role(.node)
     }
 
-    /// Whether the method is listed.
-    static func isKnown(_ method: RPCMethod) -> Bool { table[method.path] != nil }
-
     private static let table: [String: MethodAccess] = {
         var table: [String: MethodAccess] = [:]
         for method in open { table[method.path] = .everyone }

@@ -5,7 +5,7 @@ import SwiftProtobuf
 /// A client for the Stellar API, with one method for each RPC.
 ///
 /// Create one with ``connected(to:configuration:options:eventLoopGroup:logger:_:)``. You can connect to any node.
-/// Services such as `cluster`, `application` and `nameserver` cover the whole cluster, while `node` and `health` cover
+/// Services such as `cluster`, `application` and `nameserver` cover the whole cluster, while `proxy` and `health` cover
 /// only the connected node.
 ///
 /// A failed call throws `RPCError` with the daemon's status code and message. If the daemon is unreachable, the code is

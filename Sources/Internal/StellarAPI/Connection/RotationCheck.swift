@@ -43,7 +43,7 @@ struct RotationCheck: Sendable, Equatable {
     /// The trusted CA's certificate, in PEM format.
     var authority: String
     var addresses: [RPCAddress]
-    /// What to throw.
+    /// The error if the CA was replaced.
     var failure: StellarError
 
     private enum Event: Sendable {

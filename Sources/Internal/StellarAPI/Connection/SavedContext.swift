@@ -59,7 +59,7 @@ package struct SavedContext: Sendable {
         learned.unshared = learned.unshared.filter { $0.value != host?.description }
         learned.unshared[node] = host?.description
         try remember(learned)
-        guard case .address(var address) = content, let folder = Self.folder else { return }
+        guard case .address(var address) = content, let directory = Self.directory else { return }
         var own = ownNodes.filter { $0.value != host }
         own[node] = host
         let sorted = own.sorted { $0.key < $1.key }
@@ -67,7 +67,7 @@ package struct SavedContext: Sendable {
             address = (host ?? sorted.first?.value)?.description ?? learned.ssh.values.min() ?? address
         }
         let lines = [Self.header, Self.mark + address] + sorted.map { "\(Self.nodeMark)\($0.value) \($0.key)" }
-        try Self.write(Array((lines.joined(separator: "\n") + "\n").utf8), name, in: "\(folder)/contexts")
+        try Self.write(Array((lines.joined(separator: "\n") + "\n").utf8), name, in: "\(directory)/contexts")
     }
 
     // MARK: Learned addresses
@@ -77,19 +77,20 @@ package struct SavedContext: Sendable {
 
     /// Read on every access, because each connection may change the file.
     var learned: LearnedAddresses {
-        guard let folder = Self.folder,
-            let bytes = try? FileBytes.read("\(folder)/addresses/\(name)", limit: Self.maximumLearnedBytes),
+        guard let directory = Self.directory,
+            let bytes = try? FileBytes.read("\(directory)/addresses/\(name)", limit: Self.maximumLearnedBytes),
             let addresses = try? JSONDecoder().decode(LearnedAddresses.self, from: Data(bytes))
         else { return LearnedAddresses() }
         return addresses
     }
 
     func remember(_ addresses: LearnedAddresses) throws(StellarError) {
-        guard addresses != learned, let folder = Self.folder, let data = try? JSONEncoder().encode(addresses) else {
+        guard addresses != learned, let directory = Self.directory, let data = try? JSONEncoder().encode(addresses)
+        else {
             return
         }
-        mkdir("\(folder)/addresses", 0o700)
-        try Self.write(Array(data), name, in: "\(folder)/addresses")
+        mkdir("\(directory)/addresses", 0o700)
+        try Self.write(Array(data), name, in: "\(directory)/addresses")
     }
 
     /// Saves the addresses that the node at `source` has listed.
@@ -108,12 +109,12 @@ package struct SavedContext: Sendable {
 
     /// Forgets what a context has learned, including the ID of its cluster.
     package static func forgetCluster(of name: String) {
-        if let folder { unlink("\(folder)/addresses/\(name)") }
+        if let directory { unlink("\(directory)/addresses/\(name)") }
     }
 
     // MARK: Files
 
-    private static var folder: String? { clientConfigurationDirectories.first }
+    private static var directory: String? { clientConfigurationDirectories.first }
 
     private static func read(_ path: String, name: String) -> SavedContext? {
         guard let bytes = try? FileBytes.read(path, limit: LoginFile.maximumBytes) else { return nil }
@@ -135,9 +136,9 @@ package struct SavedContext: Sendable {
     }
 
     package static var currentName: String? {
-        guard let folder else { return nil }
+        guard let directory else { return nil }
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
-        let count = readlink("\(folder)/login", &buffer, buffer.count)
+        let count = readlink("\(directory)/login", &buffer, buffer.count)
         guard count > 0 else { return nil }
         let target = String(decoding: buffer.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
         return target.split(separator: "/").last.map(String.init)
@@ -146,17 +147,18 @@ package struct SavedContext: Sendable {
     /// - Throws: `StellarError` if there is no context with this name.
     package static func named(_ name: String) throws(StellarError) -> SavedContext {
         try check(name)
-        guard let folder, let context = read("\(folder)/contexts/\(name)", name: name) else {
+        guard let directory, let context = read("\(directory)/contexts/\(name)", name: name) else {
             throw StellarError(.notFound, "there is no context \(name) (see: \(Remedy("context", "list")))")
         }
         return context
     }
 
     package static func all() -> [SavedContext] {
-        guard let folder, let names = try? FileManager.default.contentsOfDirectory(atPath: "\(folder)/contexts") else {
+        guard let directory, let names = try? FileManager.default.contentsOfDirectory(atPath: "\(directory)/contexts")
+        else {
             return []
         }
-        return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(folder)/contexts/\($0)", name: $0) }
+        return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(directory)/contexts/\($0)", name: $0) }
     }
 
     /// - Throws: `StellarError` if `name` is not a valid context name.
@@ -169,9 +171,7 @@ package struct SavedContext: Sendable {
     /// Saves a login or an address under `name`, and makes it the current context.
     package static func save(_ name: String, _ bytes: [UInt8]) throws(StellarError) {
         try check(name)
-        guard let folder else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
-        prepare(folder)
-        try write(bytes, name, in: "\(folder)/contexts")
+        try write(bytes, name, in: "\(prepareDirectory())/contexts")
         forgetCluster(of: name)
         try use(name)
     }
@@ -179,15 +179,16 @@ package struct SavedContext: Sendable {
     /// Writes a temporary file that is needed while creating a context, and returns its path.
     package static func temporaryFile(_ bytes: [UInt8], for name: String) throws(StellarError) -> String {
         try check(name)
-        guard let folder else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
-        prepare(folder)
-        try write(bytes, ".\(name).pem", in: folder)
-        return "\(folder)/.\(name).pem"
+        let directory = try prepareDirectory()
+        try write(bytes, ".\(name).pem", in: directory)
+        return "\(directory)/.\(name).pem"
     }
 
-    private static func prepare(_ folder: String) {
-        let parts = "\(folder)/contexts".split(separator: "/")
+    private static func prepareDirectory() throws(StellarError) -> String {
+        guard let directory else { throw StellarError(.invalidArgument, "cannot save the context: HOME is not set") }
+        let parts = "\(directory)/contexts".split(separator: "/")
         for count in 1...parts.count { mkdir("/" + parts.prefix(count).joined(separator: "/"), 0o700) }
+        return directory
     }
 
     package static func save(_ name: String, address: String) throws(StellarError) {
@@ -195,9 +196,9 @@ package struct SavedContext: Sendable {
         try save(name, Array("\(header)\n\(mark)\(address)\n".utf8))
     }
 
-    private static func write(_ bytes: [UInt8], _ name: String, in folder: String) throws(StellarError) {
+    private static func write(_ bytes: [UInt8], _ name: String, in directory: String) throws(StellarError) {
         // Context names cannot start with a dot, so the temporary file cannot collide with one.
-        let (path, new) = ("\(folder)/\(name)", "\(folder)/.new-\(UInt64.random(in: 0...UInt64.max))")
+        let (path, new) = ("\(directory)/\(name)", "\(directory)/.new-\(UInt64.random(in: 0...UInt64.max))")
         defer { unlink(new) }
         let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else {
@@ -216,12 +217,11 @@ package struct SavedContext: Sendable {
 
     package static func use(_ name: String) throws(StellarError) {
         _ = try named(name)
-        guard let folder else { return }
-        prepare(folder)
-        let new = "\(folder)/login.new"
+        let directory = try prepareDirectory()
+        let new = "\(directory)/login.new"
         unlink(new)
-        guard symlink("contexts/\(name)", new) == 0, rename(new, "\(folder)/login") == 0 else {
-            throw StellarError(.invalidArgument, "cannot write \(folder)/login: \(Errno(rawValue: errno))")
+        guard symlink("contexts/\(name)", new) == 0, rename(new, "\(directory)/login") == 0 else {
+            throw StellarError(.invalidArgument, "cannot write \(directory)/login: \(Errno(rawValue: errno))")
         }
     }
 
@@ -232,9 +232,6 @@ package struct SavedContext: Sendable {
             throw StellarError(.invalidArgument, "cannot remove \(path): \(Errno(rawValue: errno))")
         }
         Self.forgetCluster(of: name)
-        if isCurrent, let folder = Self.folder {
-            unlink("\(folder)/login")
-            unlink("\(folder)/contexts/\(name)")
-        }
+        if isCurrent, let directory = Self.directory { unlink("\(directory)/login") }
     }
 }

@@ -100,29 +100,11 @@ extension ProxyCertificate: JSONMessage {
 extension NameserverRecordType {
     /// Parses a record type such as `AAAA`, ignoring case.
     package init?(text: String) {
-        switch text.uppercased() {
-        case "A": self = .a
-        case "CNAME": self = .cname
-        case "MX": self = .mx
-        case "TXT": self = .txt
-        case "SRV": self = .srv
-        case "AAAA": self = .aaaa
-        case "CAA": self = .caa
-        default: return nil
-        }
+        guard let kind = Record.Kind(name: text) else { return nil }
+        self.init(kind)
     }
 
     package var text: String {
-        switch self {
-        case .a: "A"
-        case .cname: "CNAME"
-        case .mx: "MX"
-        case .txt: "TXT"
-        case .srv: "SRV"
-        case .aaaa: "AAAA"
-        case .caa: "CAA"
-        case .unknown: "UNKNOWN"
-        case .UNRECOGNIZED(let number): "\(number)"
-        }
+        self == .unknown ? "UNKNOWN" : (try? Record.Kind(self))?.rawValue ?? "\(rawValue)"
     }
 }

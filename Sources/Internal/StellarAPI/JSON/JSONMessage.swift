@@ -35,13 +35,7 @@ extension JSONMessage {
     }
 
     /// Serializes the object as JSON, with one member per line.
-    ///
-    /// - Parameter indent: The number of spaces per level. The original Stellar's `inspect` uses one.
-    package func jsonText(indent: Int = 2) -> String { JSONNode(json).text(indent: indent) }
-}
-
-extension Array where Element: JSONMessage {
-    package var jsonText: String { JSONNode(json).text(indent: 2) }
+    package func jsonText() -> String { JSONNode(json).text(indent: 2) }
 }
 
 extension String: JSONValue {

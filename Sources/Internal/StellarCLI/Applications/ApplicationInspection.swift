@@ -33,16 +33,10 @@ struct ApplicationInspection {
 
     /// The app's containers grouped by service, sorted by service name and then by replica number.
     private var services: [ServiceBlock] {
-        var names: [String] = []
-        var containers: [String: [RuntimeReplica]] = [:]
-        for container in app.replicas {
-            let name = ReplicaName(container.name).service
-            if containers[name] == nil { names.append(name) }
-            containers[name, default: []].append(container)
-        }
-        return names.sorted().map { name in
-            let replicas = (containers[name] ?? []).sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-            return ServiceBlock(name: name, replicas: replicas, proxy: proxy)
+        let groups = Dictionary(grouping: app.replicas) { ReplicaName($0.name).service }
+        return groups.sorted { $0.key < $1.key }.map { name, replicas in
+            let sorted = replicas.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
+            return ServiceBlock(name: name, replicas: sorted, proxy: proxy)
         }
     }
 }

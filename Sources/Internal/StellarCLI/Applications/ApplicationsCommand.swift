@@ -31,7 +31,7 @@ extension Verb {
         let reporter = ProgressReporter(console: console, mode: mode)
         func show(_ report: ApplicationResult) {
             for warning in report.warnings { console.warn(warning) }
-            if printsResult, globals.output == .json { console.print(report.jsonText(indent: 1)) }
+            if printsResult, globals.output == .json { console.print(report.jsonText()) }
         }
         let farewell =
             ["interrupted; the operation continues on the cluster (see: \(Remedy("why")), \(Remedy("events")))"]

@@ -27,11 +27,7 @@ struct ApplicationsDelete: AppVerb {
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selection, completion: NameCompletion.replicas) var names: [String] = []
 
     @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
     var yes = false

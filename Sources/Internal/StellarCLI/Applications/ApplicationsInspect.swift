@@ -33,11 +33,7 @@ struct ApplicationsInspect: AppVerb {
     )
     var format = "text"
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var name: String?
+    @Argument(help: .selection, completion: NameCompletion.replicas) var name: String?
 
     func validate() throws {
         guard ["text", "json", "file"].contains(format) else {
@@ -51,7 +47,7 @@ struct ApplicationsInspect: AppVerb {
         if format == "file" {
             console.writeOut(try Self.file(app))
         } else if format == "json" || globals.output == .json {
-            console.print(app.jsonText(indent: 1))
+            console.print(app.jsonText())
         } else {
             let isServed = app.replicas.contains { $0.endpoints.contains { $0.protocol == .http } }
             let proxy = isServed ? try? ProxyStatusResponse(ports: await client.proxyPorts()) : nil

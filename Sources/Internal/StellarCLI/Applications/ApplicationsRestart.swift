@@ -23,15 +23,9 @@ struct ApplicationsRestart: AppVerb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selection, completion: NameCompletion.replicas) var names: [String] = []
 
-    /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
-    var noDeps = false
+    @Flag(help: .noDeps) var noDeps = false
 
     func run(with client: ClusterClient) async throws {
         let targets = try await resolver(project).targets(names, for: .change)

@@ -24,9 +24,7 @@ struct ApplicationsScale: AppVerb {
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
 
-    /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
-    var noDeps = false
+    @Flag(help: .noDeps) var noDeps = false
 
     @Argument(
         help: ArgumentHelp(

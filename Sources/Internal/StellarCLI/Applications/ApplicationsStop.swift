@@ -32,7 +32,7 @@ struct ApplicationsStop: AppVerb {
     var yes = false
 
     /// Set by `sctl down`, which keeps the app so that the next deploy has the same checks as any other.
-    @Flag(help: ArgumentHelp("Also remove global services, as 'sctl down' does.", visibility: .hidden))
+    @Flag(help: .hidden("Also remove global services, as 'sctl down' does."))
     var down = false
 
     func run(with client: ClusterClient) async throws {

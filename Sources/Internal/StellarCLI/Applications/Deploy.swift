@@ -37,18 +37,12 @@ struct Deploy: Verb {
     var verbose = false
 
     @Flag(
-        help: ArgumentHelp(
-            "Do not build images. Use the last pushed image, or pull it from the registry.",
-            visibility: .hidden
-        )
+        help: .hidden("Do not build images. Use the last pushed image, or pull it from the registry.")
     )
     var noBuild = false
 
     @Flag(
-        help: ArgumentHelp(
-            "Build a service that has both 'image' and 'build', even if its registry has the image.",
-            visibility: .hidden
-        )
+        help: .hidden("Build a service that has both 'image' and 'build', even if its registry has the image.")
     )
     var build = false
 
@@ -121,10 +115,9 @@ struct Deploy: Verb {
 
     @Flag(
         inversion: .prefixedNo,
-        help: ArgumentHelp(
+        help: .hidden(
             "Back up the app first, for 'sctl rollback --with-data'. (default: if backups are on and a service with "
-                + "a volume gets a new image from a registry)",
-            visibility: .hidden
+                + "a volume gets a new image from a registry)"
         )
     )
     var backup: Bool?

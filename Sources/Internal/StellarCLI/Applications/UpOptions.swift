@@ -14,17 +14,14 @@ struct UpOptions: ParsableArguments {
     )
     var services: [String] = []
 
-    @Flag(help: ArgumentHelp("Do not deploy the dependencies of the named services.", visibility: .hidden))
+    @Flag(help: .hidden("Do not deploy the dependencies of the named services."))
     var noDeps = false
 
-    @Flag(help: ArgumentHelp("Replace the containers even if nothing has changed.", visibility: .hidden))
+    @Flag(help: .hidden("Replace the containers even if nothing has changed."))
     var forceRecreate = false
 
     @Flag(
-        help: ArgumentHelp(
-            "Remove the services that the file no longer has. A deploy of all services always does.",
-            visibility: .hidden
-        )
+        help: .hidden("Remove the services that the file no longer has. A deploy of all services always does.")
     )
     var removeOrphans = false
 
@@ -46,24 +43,21 @@ struct UpOptions: ParsableArguments {
 
     @Flag(
         name: [.long, .customShort("d")],
-        help: ArgumentHelp(
-            "With 'sctl up', exit when the app is ready, instead of following its logs. So does --wait.",
-            visibility: .hidden
-        )
+        help: .hidden("With 'sctl up', exit when the app is ready, instead of following its logs. So does --wait.")
     )
     var detach = false
 
     // `sctl up` stands for `sctl deploy --start --follow`.
-    @Flag(help: ArgumentHelp("Also start stopped services, as 'sctl up' does.", visibility: .hidden))
+    @Flag(help: .hidden("Also start stopped services, as 'sctl up' does."))
     var start = false
-    @Flag(help: ArgumentHelp("Then follow the logs, as 'sctl up' does.", visibility: .hidden))
+    @Flag(help: .hidden("Then follow the logs, as 'sctl up' does."))
     var follow = false
 
-    @Flag(help: ArgumentHelp("With --follow, show timestamps.", visibility: .hidden))
+    @Flag(help: .hidden("With --follow, show timestamps."))
     var timestamps = false
-    @Flag(help: ArgumentHelp("With --follow, use no colors.", visibility: .hidden))
+    @Flag(help: .hidden("With --follow, use no colors."))
     var noColor = false
-    @Flag(help: ArgumentHelp("With --follow, leave out the replicas' names.", visibility: .hidden))
+    @Flag(help: .hidden("With --follow, leave out the replicas' names."))
     var noLogPrefix = false
 
     func apply(to options: inout DeployOptions) {

@@ -40,11 +40,7 @@ struct Why: AppVerb {
     )
     var wait: Duration?
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var name: String?
+    @Argument(help: .selection, completion: NameCompletion.replicas) var name: String?
 
     func run(with client: ClusterClient) async throws {
         let name = try await resolver(project).target(name, for: .read)

@@ -29,8 +29,8 @@ enum ClusterStatus {
             + node.behind.map { lag in
                 guard lag.hasReceived else { return "\(lag.origin) (all writes)" }
                 // The timestamps come from the daemon, so do not trap on overflow.
-                let (seconds, isNonsense) = lag.newest.seconds.subtractingReportingOverflow(lag.received.seconds)
-                return "\(lag.origin) (\(isNonsense ? 1 : max(seconds, 1))s)"
+                let (seconds, overflows) = lag.newest.seconds.subtractingReportingOverflow(lag.received.seconds)
+                return "\(lag.origin) (\(overflows ? 1 : max(seconds, 1))s)"
             }.joined(separator: ", ")
     }
 

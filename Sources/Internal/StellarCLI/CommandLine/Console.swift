@@ -66,7 +66,7 @@ struct Console: Sendable {
     /// Converts a JSON record to the format chosen with `--output`, such as YAML. If nil, records stay JSON.
     var recordText: (@Sendable (String) -> String)?
 
-    /// Writes newline-delimited JSON records to stdout in the chosen output format.
+    /// Writes lines to stdout. If the output format is derived from JSON, each line must be a JSON record.
     func writeRecords(_ lines: [UInt8]) {
         guard let recordText else { return write(lines) }
         for line in lines.split(separator: UInt8(ascii: "\n")) {

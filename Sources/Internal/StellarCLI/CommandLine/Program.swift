@@ -16,8 +16,6 @@ struct Program {
 
     init(_ name: String) { self.name = name }
 
-    var isInstalled: Bool { LocalProgram.isInstalled(name) }
-
     /// Runs the program without input, and waits for it. Its output goes to stderr, because stdout is for results.
     ///
     /// A signal that would terminate sctl is forwarded to the child instead, so that both can clean up.

@@ -45,7 +45,7 @@ extension Verb {
     func reportApp(_ name: String) async throws {
         guard globals.output == .json else { return }
         let app = try await withCluster { try await $0.status(of: String(name.prefix { $0 != "." })) }
-        console.print(JSONNode(app.document.json).text(indent: 1))
+        render(app.document) { "" }
     }
 
     /// Like ``reportApp(_:)``, once for each app that the names belong to.

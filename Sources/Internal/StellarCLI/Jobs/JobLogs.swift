@@ -41,9 +41,8 @@ struct JobLogs: AppVerb {
 
     func run(with client: ClusterClient) async throws {
         let name = try await resolver(project).target(name, for: .read)
-        let isJSON = globals.output == .json
         var printer = LogPrinter(
-            isJSON: isJSON,
+            isJSON: globals.output == .json,
             showsNames: false,
             showsTimes: timestamps,
             isRaw: isatty(STDOUT_FILENO) != 1
@@ -52,8 +51,7 @@ struct JobLogs: AppVerb {
         let run = number.map(Int.init)
         try await client.readLogs(ofJob: name, run: run, follow: follow, allowsMissingNodes: true) { batch in
             gaps.add(from: batch)
-            let text = printer.lines(of: batch)
-            if isJSON { console.writeRecords(text) } else { console.write(text) }
+            console.writeRecords(printer.lines(of: batch))
         }
         try gaps.finish()
     }

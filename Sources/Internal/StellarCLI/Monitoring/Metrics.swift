@@ -16,10 +16,7 @@ struct Metrics: Verb {
         shouldDisplay: false
     )
 
-    @Option(
-        help: ArgumentHelp("The node to get metrics from. (default: the contacted node)", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "The node to get metrics from. (default: the contacted node)")
     var node: String?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

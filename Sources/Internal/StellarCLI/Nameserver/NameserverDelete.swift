@@ -21,17 +21,12 @@ struct NameserverDelete: Verb {
     @Argument(help: ArgumentHelp("The DNS name, without a trailing dot.", valueName: "name"))
     var name: String?
 
-    func validate() throws { _ = try arguments }
-
-    private var arguments: String {
-        get throws {
-            guard let name, !name.isEmpty else { throw ValidationError("you must enter a name") }
-            return name
-        }
+    func validate() throws {
+        guard let name, !name.isEmpty else { throw ValidationError("you must enter a name") }
     }
 
     func run() async throws {
-        let name = try arguments
+        let name = name ?? ""
         let type = try record.recordType
         try await withClient { try await $0.nameserver.delete(name, type: type) }
         report(name, "deleted", "removed \(name) (\(record.type))")

@@ -5,7 +5,7 @@ import StellarCore
 /// A progress update from the daemon for a deploy or an image pull.
 struct ProgressEvent: Equatable, Sendable {
     /// The replica's ID or the service's name; empty if the update is about neither.
-    var slot = ""
+    var name = ""
     var node = ""
     var state = ""
     /// The word for a job that is not running, such as `scheduled`.
@@ -23,17 +23,17 @@ struct ProgressEvent: Equatable, Sendable {
     var log: [String] = []
 
     /// The message, if it is not about one replica or layer.
-    var notes: [String] { slot.isEmpty && layerStatus.isEmpty && !message.isEmpty ? [message] : [] }
+    var notes: [String] { name.isEmpty && layerStatus.isEmpty && !message.isEmpty ? [message] : [] }
 
     /// The event's log lines, each prefixed with the replica's name.
-    var logLines: [String] { log.map { "\(slot) | \($0)" } }
+    var logLines: [String] { log.map { "\(name) | \($0)" } }
 }
 
 extension ProgressEvent {
     init(_ event: DeployEvent) {
         switch event {
         case .status(let status):
-            slot = status.replica?.description ?? status.service
+            name = status.replica?.description ?? status.service
             node = status.node?.singleLine ?? ""
             state = status.state.rawValue
             restingState = status.restingState?.singleLine
@@ -41,7 +41,7 @@ extension ProgressEvent {
             message = status.reason?.singleLine ?? ""
             log = status.log.map(\.singleLine)
         case .pull(let pull):
-            slot = pull.replica?.description ?? ""
+            name = pull.replica?.description ?? ""
             node = pull.node.singleLine
             state = ReplicaState.pulling.rawValue
             image = pull.image.singleLine

@@ -62,7 +62,7 @@ struct ProgressModel {
     mutating func apply(_ event: ProgressEvent, at now: Duration = .zero) -> [String] {
         var lines: [String] = []
         if !event.layerStatus.isEmpty, let line = applyDownload(event) { lines.append(line) }
-        if !event.slot.isEmpty, let line = applyStatus(event, at: now) { lines.append(line) }
+        if !event.name.isEmpty, let line = applyStatus(event, at: now) { lines.append(line) }
         if !event.log.isEmpty, ReplicaState(rawValue: event.state) == .failed {
             logCommand = logCommand ?? Self.logCommand(for: event)
         }
@@ -72,18 +72,18 @@ struct ProgressModel {
 
     private static func logCommand(for event: ProgressEvent) -> String {
         // An event about a whole service comes from one of its `pre_start` steps.
-        ContainerID(event.slot) == nil ? "\(Remedy("jobs", "logs", event.slot))" : "\(Remedy("logs", event.slot))"
+        ContainerID(event.name) == nil ? "\(Remedy("jobs", "logs", event.name))" : "\(Remedy("logs", event.name))"
     }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {
-        let isOfSlot = !event.slot.isEmpty
+        let isOfReplica = !event.name.isEmpty
         // Replicas on the same node share a download, so key it by image and node. A digest would crowd out the rest of
         // the line.
-        let image = event.image.isEmpty ? "image of \(event.slot)" : ImageReference.shown(event.image)
-        let name = isOfSlot ? "\(image) on \(event.node)" : event.layer
+        let image = event.image.isEmpty ? "image of \(event.name)" : ImageReference.shown(event.image)
+        let name = isOfReplica ? "\(image) on \(event.node)" : event.layer
         var download = downloadIndex[name].map { downloads[$0] } ?? Download(name: name)
         let before = download.status
-        if isOfSlot { download.take(event) } else { download.set(event.layerStatus, event.offset, event.total) }
+        if isOfReplica { download.take(event) } else { download.set(event.layerStatus, event.offset, event.total) }
         if let index = downloadIndex[name] {
             downloads[index] = download
         } else {
@@ -99,27 +99,27 @@ struct ProgressModel {
     private mutating func applyStatus(_ event: ProgressEvent, at now: Duration) -> String? {
         let state = ReplicaState(rawValue: event.state)
         if state == .failed { hasFailed = true }
-        guard history[event.slot] != nil || history.count < Self.limit else { return nil }
+        guard history[event.name] != nil || history.count < Self.limit else { return nil }
         // The service's wait is over, and its replicas have their own rows.
-        if state == .starting, ContainerID(event.slot) == nil {
-            history[event.slot] = nil
+        if state == .starting, ContainerID(event.name) == nil {
+            history[event.name] = nil
             return nil
         }
-        var rows = history[event.slot] ?? []
+        var rows = history[event.name] ?? []
         let isLeaving = state == .deleting || state == .removed
         let index = rows.lastIndex { row in
             (event.version == nil || row.version == nil || row.version == event.version)
                 && (row.node == event.node || event.node.isEmpty || !isLeaving && !row.isLeaving)
         }
         let before = index.map { rows.remove(at: $0) }
-        var row = before ?? ProgressRow(name: event.slot)
+        var row = before ?? ProgressRow(name: event.name)
         row.apply(event, at: now)
         // A node reports no removal if it replaces a container under the same name.
         for other in rows.indices where !isLeaving && rows[other].node == row.node {
             rows[other].apply(ProgressEvent(state: ReplicaState.removed.rawValue), at: now)
         }
         rows.insert(row, at: isLeaving ? index ?? 0 : rows.count)
-        history[event.slot] = rows.suffix(Self.rowsPerReplica)
+        history[event.name] = rows.suffix(Self.rowsPerReplica)
         return before?.line == row.line ? nil : row.line
     }
 }

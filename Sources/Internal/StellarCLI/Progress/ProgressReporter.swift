@@ -192,6 +192,6 @@ final class ProgressReporter: Sendable {
     /// With `--progress none`, lists the replicas that are still waiting. The other modes have already shown them.
     func printWaiting() {
         guard form == .none else { return }
-        for slot in model.waiting { console.note("\(slot.name): \(slot.message)") }
+        for row in model.waiting { console.note("\(row.name): \(row.message)") }
     }
 }

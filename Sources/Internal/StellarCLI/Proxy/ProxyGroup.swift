@@ -88,11 +88,9 @@ struct ProxyList: Verb {
     static func table(_ certificates: [ProxyCertificate], now: Int64) -> String {
         var table = Table("HOST", "EXPIRES", "ISSUER", "PROBLEM")
         for certificate in certificates {
-            let left = certificate.expiresAt.seconds - now
-            let expiry = left > 0 ? "in \(RelativeTime.format(.seconds(left)))" : "expired"
             table.add(
                 certificate.host,
-                certificate.hasExpiresAt ? expiry : "none yet",
+                certificate.hasExpiresAt ? expiry(certificate.expiresAt.seconds, now: now) : "none yet",
                 certificate.issuer,
                 certificate.problem
             )

@@ -52,8 +52,7 @@ struct ProxyLogs: AppVerb {
                 let lines = response.entries.map {
                     globals.output == .json ? JSONNode($0.json).text(indented: false) : Self.line($0)
                 }
-                let bytes = Array(lines.map { $0 + "\n" }.joined().utf8)
-                if globals.output == .json { console.writeRecords(bytes) } else { console.write(bytes) }
+                console.writeRecords(Array(lines.map { $0 + "\n" }.joined().utf8))
             }
         }
     }

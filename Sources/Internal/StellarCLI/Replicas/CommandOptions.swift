@@ -6,7 +6,7 @@ import StellarPlatform
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
     /// Docker's flag. It matters only in the background, where sctl would otherwise leave the terminal alone.
-    @Flag(name: .shortAndLong, help: ArgumentHelp("Accepted for compatibility with Docker.", visibility: .hidden))
+    @Flag(name: .shortAndLong, help: .hidden("Accepted for compatibility with Docker."))
     var interactive = false
 
     @Flag(name: .shortAndLong, help: "Allocate a terminal, even if stdout is not one.")
@@ -39,11 +39,7 @@ struct CommandOptions: ParsableArguments {
     )
     var env: [String] = []
 
-    @Option(
-        name: .long,
-        help: ArgumentHelp("Run the command on this node.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Run the command on this node.")
     var node: String?
 
     /// The values of `--env`, as `NAME=VALUE`.

@@ -29,11 +29,7 @@ struct Copy: Verb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var replica: ReplicaIndexOption
 
-    @Option(
-        name: .long,
-        help: ArgumentHelp("Use a replica on this node.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Use a replica on this node.")
     var node: String?
 
     @Argument(help: ArgumentHelp("The file or directory to copy: a local path or NAME:PATH.", valueName: "from"))
@@ -90,14 +86,14 @@ struct Copy: Verb {
     }
 
     /// Splits a path into its parent directory and its last component. For example, `a/b/` gives `a` and `b`.
-    static func parts(of path: String) -> (folder: String, name: String) {
+    static func parts(of path: String) -> (directory: String, name: String) {
         var path = path[...]
         while path.count > 1, path.last == "/" { path.removeLast() }
         guard let slash = path.lastIndex(of: "/") else { return (".", String(path)) }
         let name = path[path.index(after: slash)...]
-        let folder = slash == path.startIndex ? "/" : String(path[..<slash])
+        let directory = slash == path.startIndex ? "/" : String(path[..<slash])
         // `/`, `.` and `..` have no usable name, so archive the directory's contents instead.
-        return name.isEmpty || name == "." || name == ".." ? (String(path), ".") : (folder, String(name))
+        return name.isEmpty || name == "." || name == ".." ? (String(path), ".") : (directory, String(name))
     }
 
     /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive. By default, the tar of
@@ -130,7 +126,7 @@ struct Copy: Verb {
         let parts = Self.parts(of: path)
         try check(
             await Self.receive(parts.name, at: target) {
-                try await run(in: name, Self.pack, [parts.folder, parts.name], input: nil, output: $0)
+                try await run(in: name, Self.pack, [parts.directory, parts.name], input: nil, output: $0)
             }
         )
     }
@@ -139,7 +135,7 @@ struct Copy: Verb {
     static func receive(_ name: String, at target: String, write: (CInt) async throws -> Int) async throws -> ExitCodes
     {
         let isDirectory = try isDirectory(destination: target)
-        return try await ScratchDirectory.during(in: isDirectory ? target : parts(of: target).folder) { scratch in
+        return try await ScratchDirectory.during(in: isDirectory ? target : parts(of: target).directory) { scratch in
             // The script cleans up after a failure, because sctl may have been killed.
             let script =
                 #"trap : INT TERM HUP; (\#(ScratchDirectory.unpackScript)) || { s=$?; rm -rf "${0%/files}"; exit $s; }"#
@@ -179,7 +175,7 @@ struct Copy: Verb {
         }
         let parts = Self.parts(of: path)
         try check(
-            await Self.withLocalScript(Self.pack, [parts.folder, parts.name], mode: "r") {
+            await Self.withLocalScript(Self.pack, [parts.directory, parts.name], mode: "r") {
                 try await run(in: name, Self.unpack, [target, parts.name], input: $0, output: STDERR_FILENO)
             }
         )

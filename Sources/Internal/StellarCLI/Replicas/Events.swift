@@ -37,14 +37,7 @@ struct Events: AppVerb {
     )
     var app: [String] = []
 
-    @Argument(
-        help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
-            valueName: "name"
-        ),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selectionOrProject, completion: NameCompletion.replicas) var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
         if names.isEmpty, !app.isEmpty { return try await read(app, with: client) }

@@ -19,18 +19,10 @@ struct Forward: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
 
-    @Option(
-        name: .long,
-        help: ArgumentHelp("Use a replica on this node.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Use a replica on this node.")
     var node: String?
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var name: String?
+    @Argument(help: .selection, completion: NameCompletion.replicas) var name: String?
 
     @Argument(
         help: ArgumentHelp(

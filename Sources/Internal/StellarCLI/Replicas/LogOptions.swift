@@ -36,11 +36,7 @@ struct LogOptions: ParsableArguments {
     )
     var until: String?
 
-    @Option(
-        name: .long,
-        help: ArgumentHelp("Show only lines from this node.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Show only lines from this node.")
     var node: String?
 
     func validate() throws {

@@ -47,11 +47,7 @@ struct Logs: AppVerb {
     @Flag(help: "Do not color the replicas' names.") var noColor = false
     @Flag(help: "Do not show the replicas' names.") var noLogPrefix = false
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selection, completion: NameCompletion.replicas) var names: [String] = []
 
     func validate() throws {
         if let grep, (try? Regex(grep)) == nil {
@@ -75,9 +71,6 @@ struct Logs: AppVerb {
             isColoured: isTerminal && !noColor && environmentVariable("NO_COLOR") == nil,
             isRaw: raw || !isTerminal
         )
-        let show = { (lines: [UInt8]) in
-            if globals.output == .json { console.writeRecords(lines) } else { console.write(lines) }
-        }
         printer.pattern = try grep.map { try Regex($0) }
         var query = try wanted.query(names)
         if grep != nil {
@@ -88,9 +81,9 @@ struct Logs: AppVerb {
         var gaps = LogGaps(globals, isFollowing: wanted.follow)
         try await client.readLogs(query) { batch in
             gaps.add(from: batch)
-            show(printer.lines(of: batch))
+            console.writeRecords(printer.lines(of: batch))
         }
-        show(printer.flush())
+        console.writeRecords(printer.flush())
         try gaps.finish()
     }
 }

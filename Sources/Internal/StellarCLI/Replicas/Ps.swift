@@ -24,14 +24,7 @@ struct Ps: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var scope: ProjectScope
 
-    @Argument(
-        help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
-            valueName: "name"
-        ),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selectionOrProject, completion: NameCompletion.replicas) var names: [String] = []
 
     @Flag(help: "Print only the names of the services.")
     var services = false

@@ -50,9 +50,7 @@ struct Run: Verb {
     @Option(help: ArgumentHelp("Replace the entrypoint.", valueName: "command"))
     var entrypoint: String?
 
-    /// Compose's flag. Stellar never starts or restarts other services along with the named ones.
-    @Flag(help: ArgumentHelp("Accepted for compatibility with Compose.", visibility: .hidden))
-    var noDeps = false
+    @Flag(help: .noDeps) var noDeps = false
 
     @Argument(
         parsing: .captureForPassthrough,

@@ -29,14 +29,7 @@ struct Top: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var scope: ProjectScope
 
-    @Argument(
-        help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
-            valueName: "name"
-        ),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selectionOrProject, completion: NameCompletion.replicas) var names: [String] = []
 
     func run(with client: ClusterClient) async throws {
         let first = try await list(names, in: scope) { (names: $0, usage: try await client.listUsage($0)) }

@@ -8,7 +8,7 @@ final class SitesProgress: Sendable {
     /// How often a site's download gets a line.
     private static let pullInterval = Duration.seconds(15)
 
-    private struct Turn {
+    private struct SiteState {
         let start = ContinuousClock.now
         var lastLine = ContinuousClock.now
         var layers: [String: (done: Int64, total: Int64)] = [:]
@@ -17,7 +17,7 @@ final class SitesProgress: Sendable {
     private let globals: GlobalOptions
     private let console = Console.current
     private let isVerbose: Bool
-    private let turns = Mutex<[String: Turn]>([:])
+    private let sites = Mutex<[String: SiteState]>([:])
 
     init(_ globals: GlobalOptions, isVerbose: Bool) {
         self.globals = globals
@@ -30,7 +30,7 @@ final class SitesProgress: Sendable {
         Interruption.watch(hidesCursor: false, farewell: [farewell])
         defer { Interruption.unwatch() }
         let result = try await change(show)
-        var warnings = SiteMessages(siteCount: turns.withLock { $0.count })
+        var warnings = SiteMessages(siteCount: sites.withLock { $0.count })
         for site in result.sites { for text in site.warnings { warnings.add(text, of: site.site, app: site.app) } }
         for line in warnings.lines { console.warn(line) }
         globals.render(result.document) {
@@ -45,29 +45,31 @@ final class SitesProgress: Sendable {
         func note(_ site: String, _ text: String) { console.note("\(site): \(text)".singleLine) }
         switch event {
         case .started(let site):
-            turns.withLock { $0[site] = Turn() }
+            sites.withLock { $0[site] = SiteState() }
             note(site, "updating")
         case .finished(let result):
-            let seconds = turns.withLock { $0[result.site].map { (.now - $0.start).components.seconds } } ?? 0
+            let seconds = sites.withLock { $0[result.site].map { (.now - $0.start).components.seconds } } ?? 0
             note(result.site, "\(result.outcome.text) (\(GoDuration.format(.seconds(seconds))))")
         case .progress(let site, .status(let status)) where isVerbose || status.state == .failed:
             let name = status.replica?.description ?? status.service
             note(site, "\(name) \(status.state.rawValue)" + (status.reason.map { ": \($0)" } ?? ""))
             for line in status.log { note(site, "  \(line)") }
         case .progress(let site, .pull(let pull)):
-            if let text = turns.withLock({ Self.line(for: pull, in: &$0[site, default: Turn()]) }) { note(site, text) }
+            if let text = sites.withLock({ Self.line(for: pull, in: &$0[site, default: SiteState()]) }) {
+                note(site, text)
+            }
         case .progress(let site, .message(let text)) where isVerbose: note(site, text)
         case .progress: break
         }
     }
 
-    private static func line(for pull: DeployEvent.Pull, in turn: inout Turn) -> String? {
+    private static func line(for pull: DeployEvent.Pull, in state: inout SiteState) -> String? {
         guard let layer = pull.layer, pull.state == .downloading else { return nil }
-        turn.layers[layer] = (pull.completedBytes, pull.totalBytes)
-        guard .now - turn.lastLine >= pullInterval else { return nil }
-        turn.lastLine = .now
+        state.layers[layer] = (pull.completedBytes, pull.totalBytes)
+        guard .now - state.lastLine >= pullInterval else { return nil }
+        state.lastLine = .now
         let sums = [\.done, \.total].map { (part: KeyPath<(done: Int64, total: Int64), Int64>) in
-            HumanSize.format(turn.layers.values.reduce(0 as UInt64) { $0 &+ UInt64(clamping: $1[keyPath: part]) })
+            HumanSize.format(state.layers.values.reduce(0 as UInt64) { $0 &+ UInt64(clamping: $1[keyPath: part]) })
         }
         return "downloading images, \(sums[0]) of \(sums[1])"
     }

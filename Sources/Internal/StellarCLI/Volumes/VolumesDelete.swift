@@ -23,10 +23,7 @@ struct VolumesCreate: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeArgument
 
-    @Option(
-        help: ArgumentHelp("The node to create the volume on. (default: the contacted node)", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "The node to create the volume on. (default: the contacted node)")
     var node: String?
 
     func run() async throws {
@@ -86,10 +83,7 @@ struct VolumesDelete: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeArgument
 
-    @Option(
-        help: ArgumentHelp("Delete only this node's copy or diverged data.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Delete only this node's copy or diverged data.")
     var node: String?
 
     @Flag(help: "Delete the data permanently, including what is already in the trash.")
@@ -181,7 +175,7 @@ struct VolumesPrune: Verb {
         let unused = try await withClient { try await $0.volumes.list(.with { $0.names = names }) }
             .volumes.filter { $0.use == .unused }
         let isTable = globals.output == .table
-        if !isTable { console.print(unused.jsonText) }
+        if !isTable { render(unused) { "" } }
         guard !unused.isEmpty else { return console.note("there are no unused volumes") }
         guard yes else {
             for row in unused where isTable { console.print("\(row.id) on \(row.node)".singleLine) }

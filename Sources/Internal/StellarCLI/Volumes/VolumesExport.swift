@@ -25,10 +25,7 @@ struct VolumesExport: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeNameArgument
 
-    @Option(
-        help: ArgumentHelp("Back up the data on this node. (default: the primary's node)", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Back up the data on this node. (default: the primary's node)")
     var node: String?
 
     @Flag(
@@ -84,10 +81,7 @@ struct VolumesImport: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeNameArgument
 
-    @Option(
-        help: ArgumentHelp("The node to restore to, if the primary is missing or unreachable.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "The node to restore to, if the primary is missing or unreachable.")
     var node: String?
 
     func run() async throws {

@@ -31,10 +31,7 @@ struct VolumesPromote: Verb {
     @OptionGroup var argument: VolumeNameArgument
     @OptionGroup var loss: DataLossOption
 
-    @Option(
-        help: ArgumentHelp("Promote the copy on this node. (default: the newest reachable copy)", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Promote the copy on this node. (default: the newest reachable copy)")
     var node: String?
 
     func run() async throws {
@@ -63,13 +60,7 @@ struct VolumesReset: Verb {
     @OptionGroup var argument: VolumeNameArgument
     @OptionGroup var loss: DataLossOption
 
-    @Option(
-        help: ArgumentHelp(
-            "The node for the empty volume. (default: the volume's current node, if it is reachable)",
-            valueName: "node"
-        ),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "The node for the empty volume. (default: the volume's current node, if it is reachable)")
     var node: String?
 
     func run() async throws {

@@ -41,13 +41,13 @@ struct AccessService: Sendable {
                 response.cluster = parts.identity.own.cluster
                 if let end = parts.records.windowEnd(now: WallClock.now()) { response.windowEnd.seconds = end }
                 response.tokens = parts.tokens.list()
-                let shares = await cluster.everywhere(cluster.members()) {
+                let results = await cluster.everywhere(cluster.members()) {
                     parts.admissions.waitingHosts()
                 } there: {
                     try await $0.waitingHosts()
                 }
-                response.waiting = shares.compactMap(\.value).flatMap(\.self)
-                response.missing = shares.missing()
+                response.waiting = results.compactMap(\.value).flatMap(\.self)
+                response.missing = results.missing()
                 return response
             },
             .unary(StellarMethods.Access.admit) { (request: AccessAdmitRequest, _) in try await admit(request) },
@@ -136,13 +136,13 @@ struct AccessService: Sendable {
 
     /// Asks all nodes, because a joining node waits only at the node that it contacted.
     private func admit(_ request: AccessAdmitRequest) async throws {
-        let shares = await cluster.everywhere {
+        let results = await cluster.everywhere {
             try parts.admissions.admit(request.name, code: request.code)
         } there: {
             try await $0.admit(request)
         }
-        guard !shares.contains(where: { $0.value != nil }) else { return }
-        let errors = shares.compactMap { $0.failure }
+        guard !results.contains(where: { $0.value != nil }) else { return }
+        let errors = results.compactMap { $0.failure }
         throw errors.first { $0.code != .notFound } ?? errors.first
             ?? RPCError(.notFound, "no node named \(request.name) is waiting to be admitted")
     }

@@ -24,18 +24,18 @@ struct BackupService: Sendable {
                     try await withStatus { try await setUp(request, for: call) }
                 },
                 .unary(StellarMethods.Backups.list) { (_: Google_Protobuf_Empty, _) in try await backups.list() },
-                coordinated(StellarMethods.Backups.run) { (request: BackupRunRequest, requester, report) in
+                operation(StellarMethods.Backups.run) { (request: BackupRunRequest, requester, report) in
                     try await backups.backUp(request, by: requester, report: report)
                 },
-                coordinated(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, requester, report) in
+                operation(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, requester, report) in
                     try await backups.verify(by: requester, report: report)
                 },
-                coordinated(StellarMethods.Backups.restore, backups.restore),
-                local(StellarMethods.Backups.planRestore, backups.planRestore),
+                operation(StellarMethods.Backups.restore, backups.restore),
+                operation(StellarMethods.Backups.planRestore, isCoordinated: false, backups.planRestore),
                 .unary(StellarMethods.Backups.reinstate) { (request: BackupReinstateRequest, _) in
                     try await backups.retirement.reinstate(request.node)
                 },
-                local(StellarMethods.Backups.restoreCluster, backups.context.restoreCluster),
+                operation(StellarMethods.Backups.restoreCluster, isCoordinated: false, backups.context.restoreCluster),
             ]
         )
     }
@@ -71,23 +71,15 @@ struct BackupService: Sendable {
         return client
     }
 
-    private func local<Request: Message>(
+    /// - Parameter isCoordinated: Whether the call goes to the node that coordinates backups.
+    private func operation<Request: Message>(
         _ method: RPCMethod,
+        isCoordinated: Bool = true,
         _ body: @escaping @Sendable (Request, Requester, @escaping BackupReporter) async throws -> Void
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
             let requester = try permissions.requester(of: call)
-            try await ProgressRelay.run({ try await body(request, requester, $0) }) { try await writer.send($0) }
-        }
-    }
-
-    private func coordinated<Request: Message>(
-        _ method: RPCMethod,
-        _ body: @escaping @Sendable (Request, Requester, @escaping BackupReporter) async throws -> Void
-    ) -> RPCMethodHandler {
-        .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
-            let requester = try permissions.requester(of: call)
-            guard let other = try await activeNode(for: call, by: requester) else {
+            guard isCoordinated, let other = try await activeNode(for: call, by: requester) else {
                 return try await ProgressRelay.run({ try await body(request, requester, $0) }) {
                     try await writer.send($0)
                 }

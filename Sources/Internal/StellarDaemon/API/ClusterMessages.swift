@@ -39,8 +39,7 @@ extension ClusterRoundTrip {
         measured.sorted { $0.key < $1.key }.map { name, span in
             var message = ClusterRoundTrip()
             message.node = name
-            message.roundTrip.seconds = span.components.seconds
-            message.roundTrip.nanos = Int32(span.components.attoseconds / 1_000_000_000)
+            message.roundTrip = .init(clamping: span)
             return message
         }
     }

@@ -43,20 +43,20 @@ struct ClusterService: Sendable {
                 var response = ClusterHealthResponse()
                 var operations = cluster
                 if request.detail == .disk { operations.limit = .seconds(120) }
-                let shares = await operations.everywhere(cluster.nodesIncludingUnseen()) {
+                let results = await operations.everywhere(cluster.nodesIncludingUnseen()) {
                     await health.health(request.detail)
                 } there: {
                     try await $0.health(request.detail)
                 }
                 let relays = await tunnels?.relays ?? [:]
-                response.nodes = shares.map { share in
+                response.nodes = results.map { result in
                     var item = ClusterNodeHealth()
-                    item.node = message(share.observed, relay: relays[share.node.id])
-                    if let health = share.value { item.health = health }
+                    item.node = message(result.observed, relay: relays[result.node.id])
+                    if let health = result.value { item.health = health }
                     return item
                 }
                 if let cache, request.detail != .host {
-                    let volumes = VolumesView(cache: cache, nodes: shares.map(\.node), now: cluster.clock.unixSeconds)
+                    let volumes = VolumesView(cache: cache, nodes: results.map(\.node), now: cluster.clock.unixSeconds)
                         .health
                     response.problems = volumes.problems
                     response.warnings = volumes.warnings

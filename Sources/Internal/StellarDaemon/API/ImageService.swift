@@ -112,11 +112,11 @@ struct ImageService: Sendable {
     /// Returns the nodes that are missing from the results, each with the reason.
     ///
     /// - Throws: This node's error, if no node returned a result.
-    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterMissingNode] {
-        if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
+    static func missing<Item>(_ results: [NodeResult<[Item]>]) throws -> [ClusterMissingNode] {
+        if let failure = results.first(where: \.node.isSelf)?.failure, results.allSatisfy({ $0.value == nil }) {
             throw failure
         }
-        return shares.missing()
+        return results.missing()
     }
 
     private func list() async throws -> ImagesListResponse {

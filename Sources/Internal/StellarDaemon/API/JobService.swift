@@ -36,12 +36,10 @@ struct JobService: Sendable {
                 },
                 .unary(StellarMethods.Jobs.start.name) {
                     (request: JobsStartRequest, call: RPCServerCall) async throws -> JobsRun in
-                    do {
+                    try await withStatus {
                         try call.accept(request)
                         let isForwarded = call.metadata[Self.forwardedHeader] != nil
                         return try await start(request, by: permissions.requester(of: call), isForwarded: isForwarded)
-                    } catch {
-                        throw RPCError(of: error)
                     }
                 },
                 .serverStreaming(StellarMethods.Jobs.logs) {

@@ -97,16 +97,7 @@ struct NameserverService: Sendable {
 
     /// Returns nil for UNKNOWN, which matches every record type.
     private static func kind(_ type: NameserverRecordType) throws -> Record.Kind? {
-        switch type {
-        case .unknown: return nil
-        case .a: return .a
-        case .cname: return .cname
-        case .mx: return .mx
-        case .txt: return .txt
-        case .srv: return .srv
-        case .aaaa: return .aaaa
-        case .caa: return .caa
-        case .UNRECOGNIZED(let number): throw RPCError(.invalidArgument, "invalid record type \(number)")
-        }
+        guard type != .unknown else { return nil }
+        do { return try Record.Kind(type) } catch { throw RPCError(.invalidArgument, "\(error)") }
     }
 }

@@ -11,8 +11,10 @@ extension RPCMethodHandler {
         _ body: @escaping @Sendable (Request, Caller) async throws -> Response
     ) -> RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
-            try await withStatus { try call.accept(request) }
-            return try await withStatus { call.caller.visiblePart(of: try await body(request, call.caller)) }
+            try await withStatus {
+                try call.accept(request)
+                return call.caller.visiblePart(of: try await body(request, call.caller))
+            }
         }
     }
 

@@ -11,7 +11,7 @@ import StellarStore
 /// command, the networks and every replica.
 struct AppExplainer {
     private let selection: Selection
-    private let picture: AppsSnapshot
+    private let snapshot: AppsSnapshot
     private let isVerbose: Bool
 
     /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
@@ -19,39 +19,39 @@ struct AppExplainer {
     /// For this many seconds, an out-of-memory kill is reported, so that last night's alert can still be explained.
     private static let recentKill: Int64 = 24 * 3600
 
-    init(_ selection: Selection, _ picture: AppsSnapshot, isVerbose: Bool) {
+    init(_ selection: Selection, _ snapshot: AppsSnapshot, isVerbose: Bool) {
         self.isVerbose = isVerbose
         self.selection = selection
-        self.picture = picture
+        self.snapshot = snapshot
     }
 
     /// Returns the explanation, or nil if this node does not know the selected app, service or replica.
     ///
     /// - Parameter now: The current time, in seconds since 1970.
     func lines(now: Int64) -> [String]? {
-        let under = picture.pending[selection.app].map { [underWay($0, now)] } ?? []
-        guard let lines = recorded(now: now) else { return under.isEmpty ? nil : under }
-        return lines + under + isolationWarning
+        let pending = snapshot.pending[selection.app].map { [describePending($0, now)] } ?? []
+        guard let lines = recorded(now: now) else { return pending.nonEmpty }
+        return lines + pending + isolationWarning
     }
 
     /// A node that reaches no peer cannot tell their failure from its own disconnection.
     private var isolationWarning: [String] {
-        let peers = picture.nodes.values.filter {
-            $0.id != picture.own && $0.status != .left && !picture.store.isForgotten($0.id)
+        let peers = snapshot.nodes.values.filter {
+            $0.id != snapshot.own && $0.status != .left && !snapshot.store.isForgotten($0.id)
         }
         guard !peers.isEmpty, !peers.contains(where: \.isAvailable) else { return [] }
         return [
-            "Warning: \(picture.own) cannot reach any other node. If its own network link is down, the others may be "
+            "Warning: \(snapshot.own) cannot reach any other node. If its own network link is down, the others may be "
                 + "running normally. Check them before you act on this report."
         ]
     }
 
     /// Describes a pending command, which has been accepted but has not written its revision yet.
-    private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
-        let command = pending.command.summary(given: picture.cache.apps[selection.app])
+    private func describePending(_ pending: PendingCommand, _ now: Int64) -> String {
+        let command = pending.command.summary(given: snapshot.cache.apps[selection.app])
         let start = "\(by(pending.write)) accepted a command (\(command)) at \(time(pending.write.time, now))"
         let cancel = "To cancel it: \(Remedy("rm", selection.app))."
-        let isNew = picture.cache.apps[selection.app] == nil
+        let isNew = snapshot.cache.apps[selection.app] == nil
         return isNew
             ? "\(start) and is pulling the images. \(cancel)"
             : "\(start) and is pulling the images or making a backup. The app is unchanged until that finishes. "
@@ -59,49 +59,54 @@ struct AppExplainer {
     }
 
     private func recorded(now: Int64) -> [String]? {
-        let desired = picture.cache.apps[selection.app]
+        let desired = snapshot.cache.apps[selection.app]
         let slots = (desired?.assignment.entries ?? []).filter { selection.contains($0.slot) }
-        let going = picture.leaving.filter(selection.contains).sorted()
+        let leaving = snapshot.leaving.filter(selection.contains).sorted()
         if let desired {
             let stopped = desired.stopped(selection).map { service in
                 let name = "\(selection.app).\(service.name)"
                 return "\(name) has 0 replicas. To start it: \(desired.commandToStart(service.name))."
             }
-            guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty || selection.service == nil else { return nil }
-            let volumeProblems = picture.volumeProblems(of: desired)
+            guard !slots.isEmpty || !leaving.isEmpty || !stopped.isEmpty || selection.service == nil else { return nil }
+            let volumeProblems = snapshot.volumeProblems(of: desired)
             let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
             let replicas = slots.flatMap { id, node -> [String] in
                 let blocked = volumeProblems[id].map { waitingForVolumes(id, on: node, problems: $0) }
-                if isVerbose { return (blocked ?? slot(id, node, desired, now)) + move(id, node, desired, now) }
+                if isVerbose {
+                    return (blocked ?? describeReplica(id, node, desired, now)) + move(id, node, desired, now)
+                }
                 if let blocked { return blocked }
                 guard needsAttention(id, on: node, in: desired, now: now) else {
                     // Jobs have no summary.
-                    return containers.isEmpty ? slot(id, node, desired, now) : []
+                    return containers.isEmpty ? describeReplica(id, node, desired, now) : []
                 }
-                let state = slot(id, node, desired, now)
+                let state = describeReplica(id, node, desired, now)
                 return Array(state.prefix(1)) + remedy(for: id, on: node) + state.dropFirst()
             }
             let total = containers.isEmpty ? [] : [summary(containers)]
-            let losses = AppHistory(of: selection.app, in: picture.store).lossWarnings(for: desired)
+            let losses = AppHistory(of: selection.app, in: snapshot.store).lossWarnings(for: desired)
             let problems =
                 serverErrors(desired, now: now) + crashesAfterDeploy(slots, desired, now: now) + losses + stopped
-                + refusedHosts() + picture.store.hostProblems(on: Array(picture.nodes.values).availableIDs)
+                + refusedHosts() + snapshot.store.hostProblems(on: Array(snapshot.nodes.values).availableIDs)
                 + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
-                ? [total, problems, record(desired, now), networks(), placement(desired), replicas, going.map(removal)]
-                : [problems, replicas, going.map(removal), total]
+                ? [
+                    total, problems, record(desired, now), networks(), placement(desired), replicas,
+                    leaving.map(removal),
+                ]
+                : [problems, replicas, leaving.map(removal), total]
             return parts.flatMap(\.self)
         }
-        guard let version = picture.cache.versions[selection.app]?.command else { return nil }
+        guard let version = snapshot.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         if isVerbose { lines += arrival(version, now) }
-        return lines + going.map(removal)
+        return lines + leaving.map(removal)
     }
 
     private func serverErrors(_ desired: DesiredApp, now: Int64) -> [String] {
-        guard let errors = picture.serverErrors(of: desired.name) else { return [] }
-        let history = AppHistory(of: desired.name, in: picture.store)
+        guard let errors = snapshot.serverErrors(of: desired.name) else { return [] }
+        let history = AppHistory(of: desired.name, in: snapshot.store)
         let start = errors.failingSince ?? (errors.errors > errors.requests / 4 ? now : nil)
         let deploy = start.flatMap { history.recentDeploy(of: desired, before: $0) }
         let logs =
@@ -115,16 +120,16 @@ struct AppExplainer {
         now: Int64
     ) -> [String] {
         let isCrashing = slots.contains { id, node in
-            picture.status(id, on: node).map { hasCrashed($0, id, in: desired, now: now) } ?? false
+            snapshot.status(id, on: node).map { hasCrashed($0, id, in: desired, now: now) } ?? false
         }
-        guard isCrashing, picture.serverErrors(of: desired.name)?.failingSince == nil else { return [] }
-        let history = AppHistory(of: desired.name, in: picture.store)
+        guard isCrashing, snapshot.serverErrors(of: desired.name)?.failingSince == nil else { return [] }
+        let history = AppHistory(of: desired.name, in: snapshot.store)
         return [history.recentDeploy(of: desired, before: now)].compactMap(\.self)
     }
 
     /// Whether a replica is being restarted after a crash, or has just been.
     private func hasCrashed(_ status: ReplicaStatus, _ id: ContainerID, in desired: DesiredApp, now: Int64) -> Bool {
-        let isLooping = picture.store.get(desired.assignment[id] ?? "", from: Tables.crashLoops)?.contains("\(id)")
+        let isLooping = snapshot.store.get(desired.assignment[id] ?? "", from: Tables.crashLoops)?.contains("\(id)")
         if isLooping == true { return true }
         guard status.restarts > 0, desired.app.service(named: id.service).map(status.hasRecycled) != true else {
             return false
@@ -134,12 +139,12 @@ struct AppExplainer {
 
     private func outOfMemoryKills(now: Int64) -> [String] {
         var lines: [String] = []
-        for row in picture.store.rows(in: Tables.outOfMemoryKills) {
+        for row in snapshot.store.rows(in: Tables.outOfMemoryKills) {
             for (name, kills) in row.value where kills.time > now - Self.recentKill {
                 guard let id = ContainerID("\(name).\(selection.replica ?? 0)"), selection.contains(id) else {
                     continue
                 }
-                let limit = picture.cache.apps[id.app]?.app.service(named: id.service)?.resources.memory
+                let limit = snapshot.cache.apps[id.app]?.app.service(named: id.service)?.resources.memory
                 let advice =
                     limit == nil
                     ? "It has no memory limit, so any container on the node may have used up the memory."
@@ -155,12 +160,13 @@ struct AppExplainer {
     }
 
     private var undecodable: [String] {
-        guard let reason = picture.cache.undecodable[selection.app] else { return [] }
+        guard let reason = snapshot.cache.undecodable[selection.app] else { return [] }
         return ["This node cannot decode the app's latest record (\(reason)), so it keeps the previous one."]
     }
 
     private func needsAttention(_ id: ContainerID, on node: String, in desired: DesiredApp, now: Int64) -> Bool {
-        guard picture.whyStateIsUnknown(on: node) == nil, !desired.isHeld(id), let status = picture.status(id, on: node)
+        guard snapshot.whyStateIsUnknown(on: node) == nil, !desired.isHeld(id),
+            let status = snapshot.status(id, on: node)
         else {
             return true
         }
@@ -175,7 +181,7 @@ struct AppExplainer {
 
     /// The next step for a replica whose own process is the problem.
     private func remedy(for id: ContainerID, on node: String) -> [String] {
-        guard picture.whyStateIsUnknown(on: node) == nil, let status = picture.status(id, on: node) else { return [] }
+        guard snapshot.whyStateIsUnknown(on: node) == nil, let status = snapshot.status(id, on: node) else { return [] }
         switch status.state {
         case .known(.failed) where !status.isOver: return ["Fix the cause. \(node) keeps trying to start it."]
         case .known(.failed), .known(.restarting):
@@ -188,10 +194,10 @@ struct AppExplainer {
 
     /// Says why each selected service runs where it does.
     private func placement(_ desired: DesiredApp) -> [String] {
-        guard selection.replica == nil, picture.nodes.count > 1 else { return [] }
+        guard selection.replica == nil, snapshot.nodes.count > 1 else { return [] }
         let services = desired.app.services.filter { $0.name == selection.service ?? $0.name }
         let lines = services.compactMap(desired.explainPlacement)
-        let groups = Dictionary(grouping: picture.nodes.values, by: \.labels.group)
+        let groups = Dictionary(grouping: snapshot.nodes.values, by: \.labels.group)
         guard groups.count > 1 else { return lines }
         let group = desired.group
         let members = groups[group]?.map(\.id).sorted().joined(separator: ", ") ?? "no nodes"
@@ -201,7 +207,7 @@ struct AppExplainer {
     /// Says which services can connect to each selected service.
     private func networks() -> [String] {
         guard selection.replica == nil else { return [] }
-        let topology = NetworkTopology(picture.cache)
+        let topology = NetworkTopology(snapshot.cache)
         let services = topology.apps[selection.app, default: [:]].filter { $0.key == selection.service ?? $0.key }
         return services.sorted { $0.key < $1.key }.map { service, member in
             let name = "\(selection.app).\(service)"
@@ -213,7 +219,7 @@ struct AppExplainer {
                 ? "the host network"
                 : "the network\(networks.count == 1 ? "" : "s") \(networks.joined(separator: ", "))"
             let clients = topology.clients(of: service, in: selection.app)
-            let isExposed = picture.cache.apps[selection.app]?.app.service(named: service)?.isExposed == true
+            let isExposed = snapshot.cache.apps[selection.app]?.app.service(named: service)?.isExposed == true
             let exposure = isExposed ? " Its published ports and URLs can also be reached from other networks." : ""
             let list =
                 selection.service == nil && clients.count > 8
@@ -228,7 +234,7 @@ struct AppExplainer {
     ///
     /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
-        ProxyRoutes(picture.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
+        ProxyRoutes(snapshot.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
             "The proxy routes \(refused.host) to the older app \(refused.holder). Use a different host name."
         }
     }
@@ -244,7 +250,7 @@ struct AppExplainer {
             lines.append("A deploy of \(name) has stopped: \(desired.describeStop(stop.failure)).")
         }
         guard let rollout = desired.rollout else { return lines }
-        guard !desired.isWaitingForNode(available: Array(picture.nodes.values).availableIDs) else {
+        guard !desired.isWaitingForNode(available: Array(snapshot.nodes.values).availableIDs) else {
             let cancel = rollout.update?.isRollback == true ? "" : " To cancel it: \(Remedy("rollback", name))."
             return lines + ["The rollout continues when a node is back.\(cancel)"]
         }
@@ -252,7 +258,7 @@ struct AppExplainer {
         let progress = rollout.slots.isEmpty ? "" : ", with \(count(rollout.slots.count)) left to \(action)"
         let stages = rollout.stages.keys.sorted().map { service in
             let status = desired.describeStage(of: service) { id in
-                desired.assignment[id].flatMap { picture.status(id, on: $0) }
+                desired.assignment[id].flatMap { snapshot.status(id, on: $0) }
             }
             return "\(name).\(service) is \(status)."
         }
@@ -260,12 +266,12 @@ struct AppExplainer {
     }
 
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
-        let running = slots.filter { picture.isRunning($0.slot, on: $0.node) }
-        let notReady = running.count { picture.status($0.slot, on: $0.node)?.isServing == false }
+        let running = slots.filter { snapshot.isRunning($0.slot, on: $0.node) }
+        let notReady = running.count { snapshot.status($0.slot, on: $0.node)?.isServing == false }
         let name = selection.description
-        let unknown = slots.count { picture.whyStateIsUnknown(on: $0.node) != nil }
+        let unknown = slots.count { snapshot.whyStateIsUnknown(on: $0.node) != nil }
         if slots.count == 1, unknown == 1 {
-            let node = picture.node(slots[0].node)
+            let node = snapshot.node(slots[0].node)
             let fault = node.isAvailable ? node.statusFault?.explanation : nil
             return "\(name): the state of its replica is unknown because \(node.id) \(fault ?? "is unreachable")."
         }
@@ -280,17 +286,17 @@ struct AppExplainer {
     // MARK: Latest command
 
     private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
-        guard let version = picture.cache.versions[selection.app]?.command else { return [] }
+        guard let version = snapshot.cache.versions[selection.app]?.command else { return [] }
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
         var lines = ["\(by(version)) accepted the latest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
         for service in desired.release.app.services.map(\.name) where service == selection.service ?? service {
             lines += desired.overrides(of: service, in: desired.release).compactMap { describe($0, of: service, now) }
         }
-        if version.origin == picture.own {
-            let seen = picture.store.seen()
-            let behind = picture.nodes.values.filter {
-                $0.id != picture.own && $0.isAvailable && (seen[$0.id] ?? .zero) < version.stamp
+        if version.origin == snapshot.own {
+            let seen = snapshot.store.seen()
+            let behind = snapshot.nodes.values.filter {
+                $0.id != snapshot.own && $0.isAvailable && (seen[$0.id] ?? .zero) < version.stamp
             }
             if !behind.isEmpty {
                 let names = behind.map(\.id).sorted().joined(separator: ", ")
@@ -313,23 +319,23 @@ struct AppExplainer {
     }
 
     private func arrival(_ version: AppVersion.Write, _ now: Int64) -> [String] {
-        guard version.origin != picture.own else { return [] }
-        guard let arrived = picture.cache.arrivals[selection.app] else {
-            return ["\(picture.own) (the contacted node) already had this change when its daemon started."]
+        guard version.origin != snapshot.own else { return [] }
+        guard let arrived = snapshot.cache.arrivals[selection.app] else {
+            return ["\(snapshot.own) (the contacted node) already had this change when its daemon started."]
         }
         let delay = arrived - version.time
         let late = delay > 0 ? ", \(RelativeTime.format(.seconds(delay))) later" : ""
-        return ["\(picture.own) (the contacted node) received this change at \(time(arrived, now))\(late)."]
+        return ["\(snapshot.own) (the contacted node) received this change at \(time(arrived, now))\(late)."]
     }
 
     private func by(_ version: AppVersion.Write) -> String {
-        version.origin == picture.own ? "\(version.origin) (the contacted node)" : version.origin
+        version.origin == snapshot.own ? "\(version.origin) (the contacted node)" : version.origin
     }
 
     private func time(_ seconds: Int64, _ now: Int64) -> String {
         // The timestamp comes from another node and can have any value, so guard against overflow.
-        let (age, isNonsense) = now.subtractingReportingOverflow(seconds)
-        guard !isNonsense else { return "an invalid time" }
+        let (age, overflows) = now.subtractingReportingOverflow(seconds)
+        guard !overflows else { return "an invalid time" }
         guard age >= -ClockCheck.tolerance.components.seconds else {
             let ahead = RelativeTime.format(.seconds(-age))
             return "\(WallClock.rfc3339(seconds)) (\(ahead) in the future, because a node's clock was wrong)"
@@ -340,11 +346,11 @@ struct AppExplainer {
 
     // MARK: Replicas
 
-    private func slot(_ id: ContainerID, _ name: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
-        let node = picture.node(name)
-        let status = picture.status(id, on: name)
+    private func describeReplica(_ id: ContainerID, _ name: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
+        let node = snapshot.node(name)
+        let status = snapshot.status(id, on: name)
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
-        if let cause = picture.whyStateIsUnknown(on: name) {
+        if let cause = snapshot.whyStateIsUnknown(on: name) {
             let last = status.map { " Last reported: \($0.summary)." } ?? ""
             return ["The state of \(id) is unknown: \(cause).\(last) To see the cause: \(Remedy("cluster", "health"))"]
         }
@@ -378,8 +384,8 @@ struct AppExplainer {
         case .waiting: return ["\(start) has not started yet\(because(status))."]
         case .pulling: return ["\(start) is pulling its image \(image(id, desired))."]
         case .restarting:
-            let (wait, isNonsense) = (status.nextTry ?? 0).subtractingReportingOverflow(now)
-            let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
+            let (wait, overflows) = (status.nextTry ?? 0).subtractingReportingOverflow(now)
+            let moment = overflows || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
             return ["\(start) will restart \(moment): \(status.reason)\(soFar)."] + output(status)
         case .stopped where status.hasCompleted:
             return ["\(start) has completed, and runs again at the next deploy: \(status.reason)."]
@@ -439,14 +445,14 @@ struct AppExplainer {
     }
 
     private func absence(of node: NodeView) -> String {
-        picture.store.isForgotten(node.id) ? "ran on \(node.id), which was removed" : "is \(node.waitingMessage)"
+        snapshot.store.isForgotten(node.id) ? "ran on \(node.id), which was removed" : "is \(node.waitingMessage)"
     }
 
     /// Explains that a replica is waiting for its volumes. It does not mention rescheduling, because only an operator
     /// can promote another copy.
     private func waitingForVolumes(_ id: ContainerID, on name: String, problems: [String]) -> [String] {
-        let node = picture.node(name)
-        let last = picture.status(id, on: name).map { " Last reported: \($0.summary)." } ?? ""
+        let node = snapshot.node(name)
+        let last = snapshot.status(id, on: name).map { " Last reported: \($0.summary)." } ?? ""
         return (node.isAvailable ? [] : ["\(id) \(absence(of: node)).\(last)"])
             + problems.map { "\(id) is waiting for a volume: \($0)" }
     }
@@ -459,13 +465,13 @@ struct AppExplainer {
         guard service.volumes.isEmpty else {
             return "It is not rescheduled, because it has volumes (see: \(Remedy("volumes", "list", app)))."
         }
-        if service.reasonToStay == nil, service.staysInGroup, let group = picture.cache.apps[selection.app]?.group,
-            !picture.nodes.values.contains(where: { $0.isAvailable && $0.labels.group == group })
+        if service.reasonToStay == nil, service.staysInGroup, let group = snapshot.cache.apps[selection.app]?.group,
+            !snapshot.nodes.values.contains(where: { $0.isAvailable && $0.labels.group == group })
         {
             return "It is not rescheduled, because no node of its group (\(group)) is reachable. To run it elsewhere, "
                 + "deploy it with \"node\" (x-stellar.node in a Compose file)."
         }
-        guard !picture.store.isForgotten(node.id) else {
+        guard !snapshot.store.isForgotten(node.id) else {
             return service.node == node.id
                 ? "To move the replica, remove \"node\" from the app file and deploy again."
                 : "The replica is rescheduled if another node has room."
@@ -485,7 +491,7 @@ struct AppExplainer {
         case .lost:
             let stays = move.isOver || desired.app.service(named: id.service)?.onReturn == .keepReplacement
             let since = move.failedSince.map { ": unavailable since \(time($0, now))" } ?? ""
-            let version = RevisionIDs(picture.store).id(for: move.base)
+            let version = RevisionIDs(snapshot.store).id(for: move.base)
             let decision = move.base.isEmpty ? "" : "; rescheduled by \(move.driver), for version \(version)"
             let back = stays ? "" : " It moves back when \(move.from) recovers."
             return ["\(start), because \(move.from) failed\(since)\(decision).\(back)"]
@@ -494,5 +500,5 @@ struct AppExplainer {
         }
     }
 
-    private func removal(_ id: ContainerID) -> String { "\(id) is being removed from \(picture.own)." }
+    private func removal(_ id: ContainerID) -> String { "\(id) is being removed from \(snapshot.own)." }
 }

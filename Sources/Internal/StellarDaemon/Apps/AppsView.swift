@@ -18,16 +18,16 @@ package struct AppsView: Sendable {
     var nodes: @Sendable () async -> [NodeView]
 
     package func applications() async -> [ApplicationApp] {
-        let picture = await picture()
-        let names = Set(picture.cache.apps.keys).union(picture.pending.keys)
-        return names.sorted().compactMap { picture.message($0) }
+        let snapshot = await snapshot()
+        let names = Set(snapshot.cache.apps.keys).union(snapshot.pending.keys)
+        return names.sorted().compactMap { snapshot.message($0) }
     }
 
     func application(_ name: String) async throws -> ApplicationApp {
-        let picture = await picture()
-        guard var message = picture.message(name) else { throw AppError.notFound(name) }
-        guard let desired = picture.cache.apps[name] else {
-            if let app = picture.pending[name]?.command.spec(given: nil) {
+        let snapshot = await snapshot()
+        guard var message = snapshot.message(name) else { throw AppError.notFound(name) }
+        guard let desired = snapshot.cache.apps[name] else {
+            if let app = snapshot.pending[name]?.command.spec(given: nil) {
                 message.definition = ApplicationCreateRequest(app)
             }
             return message
@@ -46,9 +46,9 @@ package struct AppsView: Sendable {
     /// Returns the lines that `sctl why` prints for an app, a service or a replica.
     package func why(_ name: String, isVerbose: Bool = true) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
-        let picture = await picture()
-        let words = AppExplainer(selection, picture, isVerbose: isVerbose)
-        guard let lines = words.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
+        let snapshot = await snapshot()
+        let explainer = AppExplainer(selection, snapshot, isVerbose: isVerbose)
+        guard let lines = explainer.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
         return lines
     }
 
@@ -85,9 +85,9 @@ package struct AppsView: Sendable {
         }
     }
 
-    private func picture() async -> AppsSnapshot {
+    private func snapshot() async -> AppsSnapshot {
         let all = await nodes()
-        return await reconciler.picture(Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first }))
+        return await reconciler.snapshot(Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first }))
     }
 }
 
@@ -189,15 +189,15 @@ struct AppsSnapshot: Sendable {
             message.failure.outcome = failure.ending == .stopped ? .stopped : .rolledBack
             message.failure.reason = failure.reason
         }
-        let shapes = Self.shapes(desired.app, desired.images)
+        let templates = Self.templates(desired.app, desired.images)
         var former: [ContainerID: RuntimeReplica] = [:]
         for form in desired.rollout?.former ?? [] where !form.slots.isEmpty {
-            let shapes = Self.shapes(form.release.app, form.release.images)
-            for slot in form.slots { former[slot] = shapes[slot.service] }
+            let templates = Self.templates(form.release.app, form.release.images)
+            for slot in form.slots { former[slot] = templates[slot.service] }
         }
         let volumeProblems = volumeProblems(of: desired)
         message.replicas = desired.assignment.entries.compactMap { id, node in
-            guard var item = former[id] ?? shapes[id.service] else { return nil }
+            guard var item = former[id] ?? templates[id.service] else { return nil }
             item.name = id.description
             item.node = node
             item.status = status(of: id, on: node)
@@ -217,17 +217,17 @@ struct AppsSnapshot: Sendable {
     }
 
     /// Returns a template message for each service, with the fields that all its replicas share.
-    private static func shapes(_ app: App, _ images: [String: String]) -> [String: RuntimeReplica] {
-        var shapes: [String: RuntimeReplica] = [:]
+    private static func templates(_ app: App, _ images: [String: String]) -> [String: RuntimeReplica] {
+        var templates: [String: RuntimeReplica] = [:]
         for service in app.services {
-            var shape = RuntimeReplica(service)
-            shape.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
-            shape.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
+            var template = RuntimeReplica(service)
+            template.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
+            template.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
                 "\($0.key)=\($0.value)"
             }
-            shapes[service.name] = shape
+            templates[service.name] = template
         }
-        return shapes
+        return templates
     }
 
     private func status(of id: ContainerID, on name: String) -> RuntimeReplicaStatus {
@@ -262,7 +262,7 @@ extension ReplicaStatus {
 }
 
 extension Reconciler {
-    func picture(_ nodes: [String: NodeView]) -> AppsSnapshot {
+    func snapshot(_ nodes: [String: NodeView]) -> AppsSnapshot {
         let volumes = VolumesView(cache: cache, nodes: Array(nodes.values), now: clock.unixSeconds)
         let cache = cache.current
         return AppsSnapshot(

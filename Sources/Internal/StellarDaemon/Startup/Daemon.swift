@@ -77,7 +77,7 @@ package struct Daemon: Sendable {
         // This may wait for an operator. A signal exits immediately here, which is safe because nothing has changed
         // yet.
         let identity = try await AccessArea.identity(configuration, logger: configuration.logger("access"))
-        let context = DaemonContext(configuration, identity: identity, logger: logger)
+        let context = DaemonContext(configuration, identity: identity)
         // From here on, a signal triggers a graceful shutdown, even during startup.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         let restarts: Bool

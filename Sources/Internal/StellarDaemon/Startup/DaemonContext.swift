@@ -22,17 +22,15 @@ struct DaemonContext: Sendable {
     let reserve: DiskReserve
     let freezer: ContainerFreezer
     let identity: NodeIdentity
-    private let logger: Logger
 
-    init(_ configuration: DaemonConfiguration, identity: NodeIdentity, logger: Logger) {
+    init(_ configuration: DaemonConfiguration, identity: NodeIdentity) {
         self.identity = identity
         self.configuration = configuration
-        self.logger = logger
         let freezer = ContainerFreezer(
             namespace: configuration.namespace,
             directory: "\(configuration.stateDirectory)/frozen",
             clock: .system,
-            logger: Logger(label: "stellar.volumes") { StandardErrorLog(label: $0, configuration) }
+            logger: configuration.logger("volumes")
         )
         self.freezer = freezer
         reserve = DiskReserve(in: configuration.dataDirectory) { await freezer.freezeAll(atMost: Self.fullDiskPause) }

@@ -65,7 +65,6 @@ extension DaemonParts {
                 forgotten: ForgottenNodes(store: store, gossip: gossip, forget: operations.forgetHere),
                 peerWatcher: peerWatcher,
                 capacity: .ofThisMachine(),
-                hasPeers: { await gossip.expectsOthers() },
                 clock: context.clock,
                 logger: context.logger("cluster")
             ),

@@ -53,11 +53,7 @@ final class NodeGossip: GossipBackend {
             isSelf: true
         )
         do {
-            node = try GossipNode(
-                gossip,
-                eventLoopGroup: Self.thread,
-                logger: logger
-            )
+            node = try GossipNode(gossip, eventLoopGroup: Self.thread, logger: logger)
         } catch let error as StellarError {
             throw StartError(error.message, status: .badConfiguration)
         }
@@ -86,11 +82,7 @@ final class NodeGossip: GossipBackend {
     }
 
     func leave() async {
-        let isFirst = hasLeft.withLock { hasLeft in
-            defer { hasLeft = true }
-            return !hasLeft
-        }
-        guard isFirst else { return }
+        guard !hasLeft.withLock({ exchange(&$0, with: true) }) else { return }
         if await node.leave() {
             logger.info("left the cluster")
         } else {

@@ -9,10 +9,6 @@ final class OpenResources: Sendable {
     }
 
     func close() async {
-        let closing = closing.withLock { closing in
-            defer { closing = [] }
-            return closing
-        }
-        for close in closing.reversed() { await close() }
+        for close in closing.withLock({ exchange(&$0, with: []) }).reversed() { await close() }
     }
 }

@@ -14,8 +14,6 @@ struct StatusService: ServiceLifecycle.Service {
     var forgotten: ForgottenNodes
     var peerWatcher: PeerWatcher
     var capacity: NodeCapacity
-    /// Whether other nodes are expected.
-    var hasPeers: @Sendable () async -> Bool
     var clock: HostClock
     var logger: Logger
 
@@ -29,7 +27,11 @@ struct StatusService: ServiceLifecycle.Service {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask {
-                    await reconciler.store.waitForExchange(within: Self.clockLimit, clock: clock, while: hasPeers)
+                    await reconciler.store.waitForExchange(
+                        within: Self.clockLimit,
+                        clock: clock,
+                        while: gossip.expectsOthers
+                    )
                     async let capacity: Void = reconciler.keepReporting(capacity)
                     await reconciler.reportStatus()
                     await capacity

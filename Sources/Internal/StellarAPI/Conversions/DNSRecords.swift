@@ -1,25 +1,6 @@
 public import StellarCore
 import SwiftProtobuf
 
-extension ClusterNode {
-    /// Creates a protobuf message from a node's ID, address and labels.
-    public init(_ node: Node) {
-        self.init()
-        id = node.id
-        address = node.address
-        labels = node.labels.dictionary
-    }
-}
-
-extension Node {
-    /// Creates a node from a protobuf message.
-    public init(_ message: ClusterNode) {
-        self.init(id: message.id, address: message.address, labels: Labels(message.labels))
-        guard message.hasCapacity else { return }
-        let reported = message.capacity
-        capacity = NodeCapacity(platform: reported.platform, cpuMillis: reported.cpuMillis, memory: reported.memory)
-    }
-}
 
 extension NameserverRecordType {
     /// Creates the protobuf enum value for a record type.
