@@ -54,7 +54,7 @@ struct ReconcilerTests {
             let daemon = try await SimulatedDaemon(own, on: node.host, database: node.database, peers: peers)
             let id = ContainerID(app: "demo", service: "web", replica: 1)
             daemon.reconciler.announceKnown()
-            await expectEqual(daemon.reconciler.picture([:]).status(id, on: own.id)?.state, .known(.running))
+            await expectEqual(daemon.reconciler.snapshot([:]).status(id, on: own.id)?.state, .known(.running))
             await daemon.reconciler.send(id) { $0.apply(nil) + $0.requestRemoval() }
             await expectNotNil(daemon.reconciler.machines[id]?.withdrawn)
         }
@@ -595,7 +595,7 @@ struct ReconcilerTests {
                 #expect(node.host.things.isEmpty)
                 #expect(daemon.directory.hasName("demo.web.stellar"))
                 let app = try await daemon.view.application("demo")
-                #expect(app.services.isEmpty && app.definition.decodedSpec?.services.map(\.replicas) == [0])
+                #expect(app.replicas.isEmpty && app.definition.decodedSpec?.services.map(\.replicas) == [0])
                 try await expectValue(daemon.view.why("demo").first) { $0?.contains("demo.web has 0 replicas") == true }
                 let error = await #expect(throws: AppError.self) {
                     try await daemon.apps.restarts.restart("demo") { _ in }

@@ -11,7 +11,7 @@ extension HealthNodeHealth: JSONMessage {
             "problems": problems, "warnings": warnings, "waiting": waiting, "version": version,
             "disk_total": diskTotal.unlessZero, "disk_free": diskTotal == 0 ? nil : diskFree,
             "disk_usage": diskUsage.isEmpty ? nil : diskUsage,
-            "peers": peers.isEmpty ? nil : peers.map(\.id),
+            "peers": peers.isEmpty ? nil : peers,
             "indirect_peers": indirectPeers.isEmpty ? nil : indirectPeers,
         ]
     }
@@ -42,7 +42,7 @@ extension Record.SRVOptions: JSONMessage {
     }
 }
 
-extension NameserverAskResponse: JSONMessage {
+extension NameserverResolveResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         ["code": code, "answers": answers, "explanation": explanation]
     }
@@ -100,29 +100,11 @@ extension ProxyCertificate: JSONMessage {
 extension NameserverRecordType {
     /// Parses a record type such as `AAAA`, ignoring case.
     package init?(text: String) {
-        switch text.uppercased() {
-        case "A": self = .a
-        case "CNAME": self = .cname
-        case "MX": self = .mx
-        case "TXT": self = .txt
-        case "SRV": self = .srv
-        case "AAAA": self = .aaaa
-        case "CAA": self = .caa
-        default: return nil
-        }
+        guard let kind = Record.Kind(name: text) else { return nil }
+        self.init(kind)
     }
 
     package var text: String {
-        switch self {
-        case .a: "A"
-        case .cname: "CNAME"
-        case .mx: "MX"
-        case .txt: "TXT"
-        case .srv: "SRV"
-        case .aaaa: "AAAA"
-        case .caa: "CAA"
-        case .unknown: "UNKNOWN"
-        case .UNRECOGNIZED(let number): "\(number)"
-        }
+        self == .unknown ? "UNKNOWN" : (try? Record.Kind(self))?.rawValue ?? "\(rawValue)"
     }
 }

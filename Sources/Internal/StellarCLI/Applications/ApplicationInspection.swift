@@ -33,16 +33,10 @@ struct ApplicationInspection {
 
     /// The app's containers grouped by service, sorted by service name and then by replica number.
     private var services: [ServiceBlock] {
-        var names: [String] = []
-        var containers: [String: [RuntimeService]] = [:]
-        for container in app.services {
-            let name = ReplicaName(container.name).service
-            if containers[name] == nil { names.append(name) }
-            containers[name, default: []].append(container)
-        }
-        return names.sorted().map { name in
-            let replicas = (containers[name] ?? []).sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-            return ServiceBlock(name: name, replicas: replicas, proxy: proxy)
+        let groups = Dictionary(grouping: app.replicas) { ReplicaName($0.name).service }
+        return groups.sorted { $0.key < $1.key }.map { name, replicas in
+            let sorted = replicas.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
+            return ServiceBlock(name: name, replicas: sorted, proxy: proxy)
         }
     }
 }
@@ -70,7 +64,7 @@ struct ReplicaName: Comparable {
 private struct ServiceBlock {
     let name: String
     /// The service's replicas; never empty. The spec is taken from the first one.
-    let replicas: [RuntimeService]
+    let replicas: [RuntimeReplica]
     let proxy: ProxyStatusResponse?
 
     var lines: [String] {
@@ -155,7 +149,7 @@ private struct ServiceBlock {
             if !replica.status.movedFrom.isEmpty {
                 lines.append("      Moved from: \(replica.status.movedFrom) (\(replica.status.movedBecause))")
             }
-            if replica.status.former { lines.append("      Version: old") }
+            if replica.status.outdated { lines.append("      Version: old") }
             if replica.status.restarts > 0 { lines.append("      Restarts: \(replica.status.restarts)") }
         }
         return lines

@@ -19,18 +19,10 @@ struct Forward: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
 
-    @Option(
-        name: .long,
-        help: ArgumentHelp("Use a replica on this node.", valueName: "node"),
-        completion: NameCompletion.nodes
-    )
+    @Option(node: "Use a replica on this node.")
     var node: String?
 
-    @Argument(
-        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var name: String?
+    @Argument(help: .selection, completion: NameCompletion.replicas) var name: String?
 
     @Argument(
         help: ArgumentHelp(
@@ -48,7 +40,7 @@ struct Forward: Verb {
     func run() async throws {
         let name = try await resolver(project).target(name, for: .read)
         // Connections reach the daemon only once somebody uses the port, so check the name now.
-        guard try await !app(selectedBy: name).services.isEmpty else {
+        guard try await !app(selectedBy: name).replicas.isEmpty else {
             throw Failure("\(name) has 0 replicas", status: .notFound)
         }
         let ports = try await ForwardedPort.open(try ports.map { try ForwardedPort($0) })

@@ -24,14 +24,7 @@ struct Ps: AppVerb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var scope: ProjectScope
 
-    @Argument(
-        help: ArgumentHelp(
-            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: this directory's project, or all)",
-            valueName: "name"
-        ),
-        completion: NameCompletion.replicas
-    )
-    var names: [String] = []
+    @Argument(help: .selectionOrProject, completion: NameCompletion.replicas) var names: [String] = []
 
     @Flag(help: "Print only the names of the services.")
     var services = false
@@ -70,7 +63,7 @@ struct Ps: AppVerb {
     }
 
     /// Formats the replica table. `now` is in seconds since 1970.
-    static func table(_ replicas: [RuntimeService], now: Int64, isWide: Bool = false) -> String {
+    static func table(_ replicas: [RuntimeReplica], now: Int64, isWide: Bool = false) -> String {
         let header = ["NAME", "NODE", "STATUS", "UPTIME", "RESTARTS", "ADDRESS", "IMAGE"]
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
         for replica in replicas {

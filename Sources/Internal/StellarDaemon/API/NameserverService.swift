@@ -25,15 +25,14 @@ struct NameserverService: Sendable {
                 },
                 .unary(StellarMethods.Nameserver.lookup) { (request: NameserverLookupRequest, _) in
                     var response = NameserverLookupResponse()
-                    response.name = request.query
                     response.records = directory.records(of: request.query).map(NameserverRecord.init)
                     return response
                 },
-                .unary(StellarMethods.Nameserver.ask) { (request: NameserverAskRequest, _) in
+                .unary(StellarMethods.Nameserver.resolve) { (request: NameserverResolveRequest, _) in
                     let type = request.type.isEmpty ? "A" : request.type
                     let app = request.app.isEmpty ? nil : request.app
                     let answer = try await nameserver.ask(request.name, type: type, app: app)
-                    var response = NameserverAskResponse()
+                    var response = NameserverResolveResponse()
                     (response.code, response.explanation) = (answer.code, answer.explanation)
                     response.answers = answer.records.map { record in
                         .with {
@@ -98,16 +97,7 @@ struct NameserverService: Sendable {
 
     /// Returns nil for UNKNOWN, which matches every record type.
     private static func kind(_ type: NameserverRecordType) throws -> Record.Kind? {
-        switch type {
-        case .unknown: return nil
-        case .a: return .a
-        case .cname: return .cname
-        case .mx: return .mx
-        case .txt: return .txt
-        case .srv: return .srv
-        case .aaaa: return .aaaa
-        case .caa: return .caa
-        case .UNRECOGNIZED(let number): throw RPCError(.invalidArgument, "invalid record type \(number)")
-        }
+        guard type != .unknown else { return nil }
+        do { return try Record.Kind(type) } catch { throw RPCError(.invalidArgument, "\(error)") }
     }
 }

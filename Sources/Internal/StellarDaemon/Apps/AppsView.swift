@@ -18,16 +18,16 @@ package struct AppsView: Sendable {
     var nodes: @Sendable () async -> [NodeView]
 
     package func applications() async -> [ApplicationApp] {
-        let picture = await picture()
-        let names = Set(picture.cache.apps.keys).union(picture.pending.keys)
-        return names.sorted().compactMap { picture.message($0) }
+        let snapshot = await snapshot()
+        let names = Set(snapshot.cache.apps.keys).union(snapshot.pending.keys)
+        return names.sorted().compactMap { snapshot.message($0) }
     }
 
     func application(_ name: String) async throws -> ApplicationApp {
-        let picture = await picture()
-        guard var message = picture.message(name) else { throw AppError.notFound(name) }
-        guard let desired = picture.cache.apps[name] else {
-            if let app = picture.pending[name]?.command.spec(given: nil) {
+        let snapshot = await snapshot()
+        guard var message = snapshot.message(name) else { throw AppError.notFound(name) }
+        guard let desired = snapshot.cache.apps[name] else {
+            if let app = snapshot.pending[name]?.command.spec(given: nil) {
                 message.definition = ApplicationCreateRequest(app)
             }
             return message
@@ -46,9 +46,9 @@ package struct AppsView: Sendable {
     /// Returns the lines that `sctl why` prints for an app, a service or a replica.
     package func why(_ name: String, isVerbose: Bool = true) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
-        let picture = await picture()
-        let words = AppExplainer(selection, picture, isVerbose: isVerbose)
-        guard let lines = words.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
+        let snapshot = await snapshot()
+        let explainer = AppExplainer(selection, snapshot, isVerbose: isVerbose)
+        guard let lines = explainer.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
         return lines
     }
 
@@ -85,9 +85,9 @@ package struct AppsView: Sendable {
         }
     }
 
-    private func picture() async -> AppsSnapshot {
+    private func snapshot() async -> AppsSnapshot {
         let all = await nodes()
-        return await reconciler.picture(Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first }))
+        return await reconciler.snapshot(Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first }))
     }
 }
 
@@ -147,10 +147,10 @@ struct AppsSnapshot: Sendable {
             }
         }
         var message = message(desired)
-        for index in message.services.indices {
+        for index in message.replicas.indices {
             // The replica has not been placed yet, so show a node only if the service is pinned to one.
-            message.services[index].node = service(desired, message.services[index])?.node ?? ""
-            message.services[index].status = RuntimeReplicaStatus.with { status in
+            message.replicas[index].node = service(desired, message.replicas[index])?.node ?? ""
+            message.replicas[index].status = RuntimeReplicaStatus.with { status in
                 status.state = SlotState.pulling.rawValue
                 status.reason = pullMessage(for: command)
             }
@@ -158,7 +158,7 @@ struct AppsSnapshot: Sendable {
         return message
     }
 
-    private func service(_ desired: DesiredApp, _ message: RuntimeService) -> Service? {
+    private func service(_ desired: DesiredApp, _ message: RuntimeReplica) -> Service? {
         ContainerID(message.name).flatMap { desired.app.service(named: $0.service) }
     }
 
@@ -171,7 +171,7 @@ struct AppsSnapshot: Sendable {
         store.serverErrors(of: app, on: Array(nodes.values).availableIDs)
     }
 
-    /// Returns the API message for an app. It has one `Service` per replica, named after the replica's ID.
+    /// Returns the API message for an app.
     func message(_ desired: DesiredApp) -> ApplicationApp {
         var message = ApplicationApp()
         message.name = desired.app.name
@@ -189,19 +189,19 @@ struct AppsSnapshot: Sendable {
             message.failure.outcome = failure.ending == .stopped ? .stopped : .rolledBack
             message.failure.reason = failure.reason
         }
-        let shapes = Self.shapes(desired.app, desired.images)
-        var former: [ContainerID: RuntimeService] = [:]
+        let templates = Self.templates(desired.app, desired.images)
+        var former: [ContainerID: RuntimeReplica] = [:]
         for form in desired.rollout?.former ?? [] where !form.slots.isEmpty {
-            let shapes = Self.shapes(form.release.app, form.release.images)
-            for slot in form.slots { former[slot] = shapes[slot.service] }
+            let templates = Self.templates(form.release.app, form.release.images)
+            for slot in form.slots { former[slot] = templates[slot.service] }
         }
         let volumeProblems = volumeProblems(of: desired)
-        message.services = desired.assignment.entries.compactMap { id, node in
-            guard var item = former[id] ?? shapes[id.service] else { return nil }
+        message.replicas = desired.assignment.entries.compactMap { id, node in
+            guard var item = former[id] ?? templates[id.service] else { return nil }
             item.name = id.description
             item.node = node
             item.status = status(of: id, on: node)
-            item.status.former = former[id] != nil
+            item.status.outdated = former[id] != nil
             if let problems = volumeProblems[id] {
                 item.status.volumeProblems = problems
                 let lastReport = whyStateIsUnknown(on: node) == nil ? [] : [item.status.reason]
@@ -217,17 +217,17 @@ struct AppsSnapshot: Sendable {
     }
 
     /// Returns a template message for each service, with the fields that all its replicas share.
-    private static func shapes(_ app: App, _ images: [String: String]) -> [String: RuntimeService] {
-        var shapes: [String: RuntimeService] = [:]
+    private static func templates(_ app: App, _ images: [String: String]) -> [String: RuntimeReplica] {
+        var templates: [String: RuntimeReplica] = [:]
         for service in app.services {
-            var shape = RuntimeService(service)
-            shape.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
-            shape.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
+            var template = RuntimeReplica(service)
+            template.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
+            template.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
                 "\($0.key)=\($0.value)"
             }
-            shapes[service.name] = shape
+            templates[service.name] = template
         }
-        return shapes
+        return templates
     }
 
     private func status(of id: ContainerID, on name: String) -> RuntimeReplicaStatus {
@@ -245,9 +245,9 @@ struct AppsSnapshot: Sendable {
             return message
         }
         message.state = status.isRestartInProgress ? SlotState.restarting.rawValue : status.state.rawValue
+        if status.state == .known(.stopped) { message.state = (status.restingState ?? .known(.completed)).rawValue }
         message.pid = status.pid
         message.reason = status.reason
-        message.restingState = status.restingState?.rawValue ?? ""
         message.health = status.health?.rawValue ?? ""
         message.healthReason = status.healthReason ?? ""
         return message
@@ -262,7 +262,7 @@ extension ReplicaStatus {
 }
 
 extension Reconciler {
-    func picture(_ nodes: [String: NodeView]) -> AppsSnapshot {
+    func snapshot(_ nodes: [String: NodeView]) -> AppsSnapshot {
         let volumes = VolumesView(cache: cache, nodes: Array(nodes.values), now: clock.unixSeconds)
         let cache = cache.current
         return AppsSnapshot(
