@@ -149,13 +149,15 @@ struct HealingStepTests {
         #expect(["a", "c"].contains { started.ids(on: $0).contains(Self.ids[1]) })
     }
 
-    @Test func pinnedReplicasStayUntilNodeIsForgotten() {
+    @Test func aReplicaWithHostDataNeverStartsElsewhereByItself() {
         let data = Mount(type: "bind", source: "/srv", destination: "/data")
+        let stateless = self.app { _ in }
         let app = app { $0.mounts = [data] }
         #expect(step(app, ["c": away(600)]) == app)
         #expect(step(app, ["c": ReschedulePlanner.NodeCondition(schedule: .draining)]) == app)
         let forgotten = ReschedulePlanner.NodeCondition(absence: .seconds(600), isForgotten: true)
-        #expect(step(app, ["c": forgotten]).assignment.replicas(on: "c").isEmpty)
+        #expect(step(app, ["c": forgotten]) == app)
+        #expect(step(stateless, ["c": forgotten]).assignment.replicas(on: "c").isEmpty)
     }
 
     @Test func downtimeCountsFromLastSeen() {

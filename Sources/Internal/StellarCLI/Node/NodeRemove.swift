@@ -17,8 +17,8 @@ struct NodeRemove: Verb {
             The command changes nothing if a domain points only to the node, if a volume would lose its only standby \
             copy, or if hidden nodes could be cut off without it.
 
-            With --gone, nothing is moved first. Replicas with volumes on the node keep waiting, and the command \
-            shows how to recover them. Replicas with bind mounts start on other nodes, without that data.
+            With --gone, nothing is moved first. Replicas with volumes or bind mounts on the node keep waiting, \
+            and the command shows how to recover them.
 
             The admission window closes, and the machine can only rejoin with an empty data \
             directory. It still has the cluster's CA key, so add --rotate if you no longer trust it.
@@ -54,8 +54,9 @@ struct NodeRemove: Verb {
 
     @Flag(
         help: ArgumentHelp(
-            "With --gone, also move services that are pinned to the node, by redeploying their apps with the same "
-                + "images. Replicas with volumes do not move. This also works for a node that is already removed."
+            "With --gone, also move services that are pinned to the node or have bind mounts there, by redeploying "
+                + "their apps with the same images. The files of bind mounts are not copied, and replicas with volumes "
+                + "do not move. This also works for a node that is already removed."
         )
     )
     var moveApps = false

@@ -472,9 +472,14 @@ struct AppExplainer {
                 + "deploy it with \"node\" (x-stellar.node in a Compose file)."
         }
         guard !snapshot.store.isForgotten(node.id) else {
-            return service.node == node.id
-                ? "To move the replica, remove \"node\" from the app file and deploy again."
-                : "The replica is rescheduled if another node has room."
+            if service.node == node.id {
+                return "To move the replica, remove \"node\" from the app file and deploy again."
+            }
+            guard !service.isGlobal, let reason = service.reasonToStay else {
+                return "The replica is rescheduled if another node has room."
+            }
+            return
+                "It is not rescheduled, because \(reason). To start it on another node, copy those files there and deploy again."
         }
         if let reason = service.reasonToStay { return "It is not rescheduled, because \(reason). \(forget)" }
         guard service.lostAfter > .zero else { return "It is not rescheduled, because lost_after is 0s. \(forget)" }

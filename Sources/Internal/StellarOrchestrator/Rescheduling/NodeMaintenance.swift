@@ -92,14 +92,11 @@ package struct NodeMaintenance: Sendable {
         let placed = desired.placed
         let leaders = desired.networkLeaders
         let isRemoved = context.store.isForgotten(node)
-        func reasonToStay(_ service: Service) -> String? {
-            isRemoved && service.leavesRemovedNode ? nil : service.reasonToStay
-        }
         return ids.compactMap { id -> Replica? in
             guard let service = placed.service(of: id) else { return nil }
             let leader = leaders[id].flatMap(placed.service(of:))
-            let tie = leader.flatMap { reasonToStay($0) == nil ? nil : "it shares a network with \($0.name)" }
-            var replica = Replica(id: id, reasonToStay: reasonToStay(service) ?? tie, isGlobal: service.isGlobal)
+            let tie = leader.flatMap { $0.reasonToStay == nil ? nil : "it shares a network with \($0.name)" }
+            var replica = Replica(id: id, reasonToStay: service.reasonToStay ?? tie, isGlobal: service.isGlobal)
             if let target = desired.assignment[id], target != node {
                 replica.target = target
                 replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"

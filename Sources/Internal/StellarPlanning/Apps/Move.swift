@@ -101,9 +101,6 @@ extension Service {
     /// How long a node's lease lasts. A node needs the lease to run a replica with `"availability": "once"`.
     package var leaseTerm: Duration { max(lostAfter > .zero ? lostAfter : Self.defaultLostAfter, .seconds(10)) }
 
-    /// Whether the replicas start elsewhere once their node is removed, even if they lose their host paths.
-    package var leavesRemovedNode: Bool { !isGlobal && node == nil && volumes.isEmpty }
-
     /// Why the rescheduler must not move this service's replicas; nil if it may.
     package var reasonToStay: String? {
         if isGlobal { return "it is a global service" }

@@ -237,11 +237,8 @@ package struct ReschedulePlanner {
         guard !service.runsOnce || hasMajority else { return }
         var lost: [ContainerID] = []
         for (id, node) in replicas where condition(node).isLost(after: service.lostAfter) {
-            // Never reschedule a replica with volumes, because it must run where its data is. A replica with writable bind
-            // mounts is rescheduled only after an operator has run `sctl node remove` for its node.
-            guard service.volumes.isEmpty, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
-            guard service.reasonToStay == nil || condition(node).isForgotten && service.leavesRemovedNode
-            else { continue }
+            // A replica must run where its data is, even if that node has been removed. Only an operator can give it up.
+            guard service.reasonToStay == nil, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
             if let move = app.moves[id], condition(move.from).absence == nil {
                 app.endMove(of: id, on: move.from)
             } else {
