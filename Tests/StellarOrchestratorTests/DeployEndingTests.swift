@@ -515,9 +515,17 @@ struct DeployEndingTests {
         #expect(again.failure(of: "migrate").objection == "none of its earlier deploys has succeeded")
     }
 
+    @Test func aRestoreWatchesOnlyItsOwnServices() throws {
+        var held = try Self.migrating.held()
+        held.restore = RestoreHold(id: 7, source: "shop", services: ["db", "migrate", "web"])
+        let step = RestoreStep(definition: try Self.migrating.settled(), hold: nil, continuing: 7, reruns: ["migrate"])
+        let watched = try Shop.run(.restore("shop", step), on: held).updatedReplicas.map(\.id.service)
+        #expect(watched == ["db"])
+    }
+
     @Test func aFailedRestoreStartsWhateverNeedsNoStep() throws {
         let restoring = try Self.migrating.restoring()
-        try #require(restoring.rollout?.phase == .restoring)
+        try #require(restoring.rollout?.phase == .restoring(services: ["cache", "db", "migrate", "web"]))
         let stopped = try restoring.failure(of: "migrate").next(Shop.input).ended()
         #expect(stopped.lastFailure?.ending == .stopped && stopped.restore == nil)
         #expect(stopped.versions == "cache 1, db 1" && stopped.release.app == restoring.release.app)

@@ -11,8 +11,8 @@ package struct Rollout: Sendable, Hashable, Codable {
     package enum Phase: Sendable, Hashable, Codable {
         /// The app's first deploy, which has nothing to go back to.
         case starting
-        /// The services start on restored data, so there is no way back either.
-        case restoring
+        /// These services start on restored data, so there is no way back either.
+        case restoring(services: Set<String>)
         /// A deploy or a requested rollback, which can still return to the first of ``Rollout/former``.
         case updating(Update)
         case rollingBack(DeployFailure)
@@ -113,7 +113,10 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var update: Update? { if case .updating(let update) = phase { update } else { nil } }
 
     /// Whether the app had no working release before this rollout.
-    package var isFirstStart: Bool { phase == .starting || phase == .restoring }
+    package var isFirstStart: Bool { phase == .starting || restored != nil }
+
+    /// The data of the phase `restoring`; nil in the others.
+    var restored: Set<String>? { if case .restoring(let services) = phase { services } else { nil } }
 
     /// The release that the app had before the command.
     package var base: Release? { isFirstStart ? nil : former.first?.release }

@@ -34,9 +34,9 @@ package struct RestoreStep: Sendable, Hashable, Codable {
         next.followVolumes()
         guard attempt != nil, definition != nil else { return next }
         // Services start in the order of their dependencies.
-        var rollout = Rollout(.restoring)
-        for service in next.services where current?.isRestoring(service.name) == true && !next.isRestoring(service.name)
-        {
+        let restored = next.services.filter { current?.isRestoring($0.name) == true && !next.isRestoring($0.name) }
+        var rollout = Rollout(.restoring(services: Set(restored.map(\.name))))
+        for service in restored {
             let steps = reruns.contains(service.name) ? Array(service.deployRuns.indices) : []
             guard service.replicas > 0, !steps.isEmpty || !service.dependsOn.isEmpty else { continue }
             rollout.stages[service.name] = .init(isNew: true, steps: steps)

@@ -246,7 +246,7 @@ package struct DeployEnding {
         stop.unchanged.formUnion(behind)
         stop.held.formUnion(behind.intersection(desired.rollout?.base?.heldServices ?? []))
         // The data is in place, so whatever needs no step may keep trying.
-        if desired.rollout?.phase == .restoring {
+        if desired.rollout?.restored != nil {
             stop.held.formUnion(desired.app.services.map(\.name).filter(desired.awaitsSteps))
         }
         if let old = desired.rollbackTarget?.pinned {

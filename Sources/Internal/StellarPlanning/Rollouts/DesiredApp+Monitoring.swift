@@ -41,6 +41,8 @@ extension DesiredApp {
             guard service.job == nil, rollout.stages[service.name] == nil, !isSuspended(service.name) else {
                 return false
             }
+            // A restore does not answer for the services that it has left alone. One of them may have been failing before.
+            if let restored = rollout.restored { return restored.contains(service.name) }
             // After a stop, only an old replica that is still there depends on the verdict.
             return rollout.isChanging(service.name)
                 || !isStopping && (base == nil || former.contains { $0.service(named: service.name) != service })
