@@ -529,7 +529,7 @@ remove_network() {
     done
     for family in ip inet bridge; do nft delete table $family "stellar-$bridge" 2> /dev/null || true; done
     nft delete table inet stellar-clients 2> /dev/null || true
-    for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
+    for link in "$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
     ip route flush proto 83 2> /dev/null || true
 }
 

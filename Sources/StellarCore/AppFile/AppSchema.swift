@@ -61,12 +61,18 @@ enum AppSchema {
         properties: ServiceField.all.map { ($0.name, $0.schema) }
     ).requiring(anyOf: "image", "build")
 
-    static let secretSource = JSONSchema.object([
-        ("generate", .boolean, "If true, the first deploy generates a random value."),
-        ("file", .string, "The file that `sctl` reads the value from, relative to the app file."),
-        ("environment", .string, "The environment variable that `sctl` reads the value from."),
-    ])
-    .described("Each secret has exactly one of these fields.")
+    static let secretSource = source(or: [("generate", .boolean, "If true, the first deploy generates a random value.")]
+    )
+
+    private static func source(or others: [(String, JSONSchema, String)] = []) -> JSONSchema {
+        .object(
+            others + [
+                ("file", .string, "The file that `sctl` reads the value from, relative to the app file."),
+                ("environment", .string, "The environment variable that `sctl` reads the value from."),
+            ]
+        )
+        .described("Each secret has exactly one of these fields.")
+    }
 
     static let build = JSONSchema.object([
         ("context", .string, "The directory to build in, relative to the app file, or a Git URL. Default: `.`."),
@@ -78,7 +84,7 @@ enum AppSchema {
             "additional_contexts", .stringMap,
             "Contexts by name: a directory, a URL, `docker-image://IMAGE` or `service:NAME`."
         ),
-        ("secrets", .map(of: secretSource), "Build secrets by ID, each with `file` or `environment`."),
+        ("secrets", .map(of: source()), "Build secrets by ID, each with `file` or `environment`."),
         ("ssh", .stringMap, "The paths of SSH keys by ID. An empty path is your SSH agent."),
         ("network", .words(AppDecoder.buildNetworks), "The network of `RUN` instructions."),
         ("extra_hosts", .strings, "Entries for `/etc/hosts` during the build, as `NAME=ADDRESS`."),
