@@ -24,20 +24,20 @@ scene() { caption 0 "\e[H\e[2J\e[1;36m# $1\e[0m\r\n"; }
 end_scene() { caption 5 '\r'; }
 
 # record COMMAND [TEXT [STATUS]]: records a command on the laptop. It must print TEXT, and exit with STATUS (0). Playback takes at
-# most six seconds.
+# most six seconds. The installer's warnings about the lab's kernel, clock and packages are left out.
 record() {
     local seconds
     caption 1 "\r\n\e[1;32m$ $1\e[0m\r\n"
     # The carriage returns mark the start and the end, because the recorder times only output.
     echo "printf '\r'; $1; echo \$? > $work/status; printf '\r'" > "$work/command"
     # The recorder stops at the end of its input, so it reads a pipe that stays open.
-    TERM=xterm termtosvg record "$cast" --screen-geometry 100x27 0<> "$SERVERS_DIR/keyboard" \
-        --command "$machines run env LANG=C.UTF-8 ${credentials[*]} sh $work/command"
+    TERM=xterm termtosvg record "$cast" --screen-geometry 116x24 0<> "$SERVERS_DIR/keyboard" \
+        --command "$machines run env LANG=C.UTF-8 PAGER=cat BUILDKIT_PROGRESS=quiet ${credentials[*]} sh $work/command"
     has "${2:-}" jq -j 'arrays[2]' "$cast"
     [ "$(< "$work/status")" = "${3:-0}" ]
     seconds=$(jq -s 'map(arrays[0]) | max // 0 | round' "$cast")
     jq -sc --argjson seconds "$seconds" '.[0] = [0] | range(1; length) as $i
-        | [(.[$i][0] - .[$i - 1][0]) / ([1, $seconds / 6] | max), .[$i][2]]' "$cast" >> "$events"
+        | [(.[$i][0] - .[$i - 1][0]) / ([1, $seconds / 6] | max), (.[$i][2] | gsub("(Warning|  To fix it): [^\\n]*\\n"; ""))]' "$cast" >> "$events"
     [[ $1 != sctl* ]] || caption 0 "\e[36m# That took $seconds s.\e[0m\r\n"
 }
 
@@ -65,6 +65,7 @@ deploys_the_shop() {
     cp -r "$checkout"/Examples/shop/app/. .
     # The laptop has no internet access, so the base image already has the packages.
     sed -i '/apt/d' Dockerfile
+    echo 'app.add_url_rule("/", "home", lambda: "Shop")' >> api.py
     cat > compose.yaml << 'END'
 x-app: &app
   build: .
@@ -106,9 +107,12 @@ records_a_deploy() {
     scene 'Change a line, and deploy it. There is no registry, and no downtime.'
     sed -i 's/id, item, status FROM/item, status FROM/' api.py
     commit Grace 'Hide the order numbers'
+    record "curl $orders" '[{"id":1,'
     record 'git log -1 --format=%s' Hide
+    traffic 25 &
     record 'sctl deploy'
     record "curl $orders" '[{"item":"teapot"'
+    wait $!
     end_scene
 }
 
@@ -117,7 +121,7 @@ driver() { laptop curl -fsS "http://127.0.0.1:9515/session$1" ${2:+-d "$2"}; }
 
 takes_the_screenshot() {
     local session link flags='"--headless", "--no-sandbox", "--no-proxy-server", "--hide-scrollbars"'
-    local size='{"width": 1200, "height": 870, "deviceScaleFactor": 1.5, "mobile": false}'
+    local size='{"width": 1200, "height": 895, "deviceScaleFactor": 1.5, "mobile": false}'
     laptop timeout 200 sctl dashboard --no-open > "$work/link" &
     HOME=$SERVERS_DIR nsenter "--net=/run/netns/${SERVERS_DIR##*/}-laptop" \
         timeout 200 unshare --pid --kill-child --mount-proc chromedriver --port=9515 &
@@ -137,10 +141,12 @@ takes_the_screenshot() {
 
 records_a_failed_deploy() {
     scene 'The next version cannot start. The old one keeps serving.'
-    sed -i 's/^from flask import.*/import stripe\n&/' api.py
+    printf '%s\n' 'import os, sys' 'payment_key = os.environ.get("PAYMENT_KEY") or sys.exit("PAYMENT_KEY is not set")' >> api.py
     commit Ada 'Take payments'
+    traffic 15 &
     record 'sctl deploy' 'rolled back' 9
     record "curl -d item=kettle $orders" kettle
+    wait $!
     end_scene
 }
 
