@@ -145,7 +145,7 @@ struct DeployOutcomeTests {
                 slow.status == 0 && slow.errors.contains("Deployed web.main: https://web.test (HTTP 200)"),
                 "\(slow)"
             )
-            #expect(slow.errors.contains("warning: no-such-name.example.org "), "\(slow)")
+            #expect(slow.errors.contains("warning: cannot resolve no-such-name.example.org."), "\(slow)")
 
             let local = try await deploy(
                 "seq 101 130; printf unfinished; exec httpd -f -p 127.0.0.1:8080",

@@ -69,7 +69,7 @@ import Testing
             #expect(error.errors.map(\.reason) == [.pinnedNodeMissing, .preferenceUnmet])
             #expect(error.errors.map(\.service) == ["pin", "pref"] && error.errors.allSatisfy { $0.app == "x" })
             let values = [
-                ["x.pin", "\"far\""], ["x.pref", "placement_preference", "\"m\", \"n\"", "gpu=yes, zone=a"],
+                ["x.pin", "\"far\""], ["x.pref", "needs a node that", "\"m\", \"n\"", "gpu=yes, zone=a"],
             ]
             for (error, values) in zip(error.errors, values) {
                 for value in values + ["c (disk=, zone=a)", "a (zone=b)", "b (disk=hdd, zone=a)"] {

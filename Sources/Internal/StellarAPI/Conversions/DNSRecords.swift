@@ -1,7 +1,6 @@
 public import StellarCore
 import SwiftProtobuf
 
-
 extension NameserverRecordType {
     /// Creates the protobuf enum value for a record type.
     public init(_ kind: Record.Kind) {
