@@ -270,8 +270,7 @@ def rest(directory, hub, seconds):
     show("%d nodes at rest: RSS of a daemon" % size, "%.1f MB" % statistics.median(resident),
          "limit 30 (largest %.1f; anonymous %.1f)" % (max(resident), statistics.median(own)))
     show("%d nodes at rest: CPU of all" % size, "%.0f ms/s" % ((end[1] - begin[1]) * 1000 / span), "limit 500")
-    show("%d nodes at rest: bytes per second and node" % size, "%.0f" % ((end[2] - begin[2]) / span / size),
-         "gossip alone: see gossip.sh")
+    show("%d nodes at rest: bytes per second and node" % size, "%.0f" % ((end[2] - begin[2]) / span / size))
 
 
 # load

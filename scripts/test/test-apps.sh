@@ -25,10 +25,10 @@ use_lab apps "${1:-bin}"
 http() { laptop curl -sS --fail-with-body -m 120 "$@"; }
 inside() { sctl exec "$app.$1" -- "${@:2}"; }
 
-# deploy REVISION: a new revision replaces the containers.
+# deploy REVISION [OPTION...]: a new revision replaces the containers.
 deploy() {
     echo "REVISION=$1" > .env
-    sctl deploy --allow privileges,public-database
+    sctl deploy --allow privileges,public-database "${@:2}"
 }
 
 runs_on_every_server() { for number in 1 2 3; do has "$app." on $number 'ctr tasks list -q'; done; }
@@ -195,7 +195,8 @@ patroni_replicates_rows() {
     cp "$checkout/Examples/patroni/patroni.yml" .
     sed 's/build: \./image: patroni/' "$checkout/Examples/patroni/compose.yaml" > compose.yaml
     sed -n 's/^ *DATABASE_URL: /DATABASE_URL=/p' compose.yaml > client.env
-    deploy 1
+    # Later deploys remember these files.
+    deploy 1 -f compose.yaml -f compose.override.yaml
     eventually sql 'CREATE TABLE IF NOT EXISTS orders (id uuid)'
     every_replica_has_every_row
 }

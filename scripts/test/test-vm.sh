@@ -79,8 +79,10 @@ stops_cleanly_at_a_reboot() {
 }
 
 survives_a_power_cut_after_a_pull() {
+    local image
     head -c 2000000 /dev/urandom > root/srv/new
-    sed -i '/^  db:/,$s|build: \.|image: '"$(sctl images list | awk '/\/db:/ {print $1; exit}')|" compose.yaml
+    image=$(sctl images list -o json | jq -er 'first(.items[].name | select(contains("/db:")))')
+    sed -i '/^  db:/,$s|build: \.|image: '"$image|" compose.yaml
     sctl deploy
     "$machines" cut 2
     "$machines" boot 2
