@@ -10,12 +10,14 @@ struct FirewallChain: Hashable {
         var position: Int?
     }
 
+    enum End { case first, last }
+
     var name: String
     /// The chain's rules. If empty, the chain is removed.
     var rules: [String]
     var jumps: [Jump]
-    /// Keeps the jumps after all rules of other programs, including rules that are added later.
-    var staysLast = false
+    /// Keeps the jumps before or after all rules of other programs, including rules that are added later.
+    var stays: End?
 
     private func text(_ jump: Jump) -> String {
         (jump.condition.isEmpty ? "" : "\(jump.condition) ") + "-j \(name)"
@@ -27,7 +29,7 @@ struct FirewallChain: Hashable {
         let present = table.jumps(to: name)
         let isReached =
             Set(present) == Set(jumps.map { "\($0.builtin) \(text($0))" }) && present.count == jumps.count
-            && (!staysLast || jumps.allSatisfy { isLast($0, in: table) })
+            && jumps.allSatisfy { isInPlace($0, in: table) }
         guard !isReached || table.rules(of: name) != rules else { return [] }
         // Declaring a chain creates or flushes it (iptables-restore(8), --noflush).
         let filled = [":\(name) - [0:0]"] + rules.map { "-A \(name) \($0)" }
@@ -38,9 +40,12 @@ struct FirewallChain: Hashable {
             }
     }
 
-    /// Ignores Stellar's own jumps, so that two daemons on one host do not compete for the last position.
-    private func isLast(_ jump: Jump, in table: FirewallTables.Table) -> Bool {
-        table.rules(of: jump.builtin).drop { $0 != text(jump) }.allSatisfy { $0.contains("-j STELLAR-") }
+    /// Ignores Stellar's own jumps, so that two daemons on one host do not compete for a position.
+    private func isInPlace(_ jump: Jump, in table: FirewallTables.Table) -> Bool {
+        guard let stays else { return true }
+        let rules = table.rules(of: jump.builtin)
+        let fromEnd = stays == .first ? rules : rules.reversed()
+        return fromEnd.prefix { $0 != text(jump) }.allSatisfy { $0.contains("-j STELLAR-") }
     }
 
     /// Returns the commands that remove a chain and the jumps to it, if it exists.

@@ -45,7 +45,7 @@ extension NodeFirewall {
             name: "\(chain)-fwd",
             rules: allowed.map { "\($0) -j RETURN" } + denied.map { "\($0) -j DROP" },
             jumps: [.init(builtin: "FORWARD")],
-            staysLast: true
+            stays: .last
         )
     }
 

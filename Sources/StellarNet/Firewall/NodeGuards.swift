@@ -80,12 +80,14 @@ extension NodeFirewall {
             FirewallChain(
                 name: "\(chain)-own",
                 rules: own.isEmpty ? [] : exceptions + own,
-                jumps: sources.map { .init(builtin: "INPUT", condition: $0, position: 1) }
+                jumps: sources.map { .init(builtin: "INPUT", condition: $0, position: 1) },
+                stays: .first
             ),
             FirewallChain(
                 name: "\(chain)-api",
                 rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + wireguard + metadata,
-                jumps: [.init(builtin: "FORWARD", condition: forwarded, position: 1)]
+                jumps: [.init(builtin: "FORWARD", condition: forwarded, position: 1)],
+                stays: .first
             ),
         ]
     }
@@ -99,7 +101,8 @@ extension NodeFirewall {
         return FirewallChain(
             name: "\(chain)-wg",
             rules: guards.isEncrypted ? trusted + forged : [],
-            jumps: [.init(builtin: "PREROUTING", position: 1)]
+            jumps: [.init(builtin: "PREROUTING", position: 1)],
+            stays: .first
         )
     }
 }

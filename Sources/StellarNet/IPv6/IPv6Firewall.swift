@@ -21,7 +21,7 @@ struct IPv6Firewall: Sendable {
             name: "\(node.chain)-fwd",
             rules: ["\(replies),DNAT -j RETURN", "\(own[0]) -j RETURN", "-d \(range) -j DROP"] + drops,
             jumps: [.init(builtin: "FORWARD")],
-            staysLast: true
+            stays: .last
         )
         let masquerade = FirewallChain(
             name: node.chain,

@@ -111,6 +111,10 @@ struct HostNetworkTests {
             try await inner.shell("ip address add 169.254.169.254/32 dev lan0")
             try await node.shell("ip route add 169.254.169.254 dev lan0")
             try await expectValue(node.ping("169.254.169.254", from: "web.main.0")) { $0.status != 0 }
+            try await node.shell("iptables -I FORWARD -d 169.254.0.0/16 -j ACCEPT")
+            try await eventually("a later rule does not lift the block") {
+                try await node.ping("169.254.169.254", from: "web.main.0").status != 0
+            }
             await node.stop()
             node.flags += ["--metadata-access"]
             try await node.start()
