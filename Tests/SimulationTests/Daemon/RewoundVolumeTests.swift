@@ -74,6 +74,22 @@ import Testing
         }
     }
 
+    @Test func aRenamedVolumeIsRestoredFromABackupWithItsFormerName() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            try shop.run { try await $0.commands.run(.stop("shop")) { _ in } }
+            try shop.run { try await $0.volumes.rename("shop.data", to: "orders") }
+            shop.volume = "orders"
+            try shop.deploy(2)
+            try shop.run { try await $0.commands.run(.start("shop")) { _ in } }
+            let (warnings, generation) = (try shop.plan().warnings, shop.primary?.claim.generation)
+            #expect(warnings.contains { $0.contains("was named shop.data") }, "\(warnings)")
+            try shop.restore()
+            #expect(shop.primary?.volume.name == "orders" && shop.primary?.claim.generation != generation)
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+        }
+    }
+
     @Test func anUndoNamesTheFormerLocationOfItsBackup() async throws {
         try await Shop.with { shop in
             try shop.restore()
@@ -137,6 +153,8 @@ import Testing
 private final class Shop: @unchecked Sendable {  // why: one thread runs a simulation
     private let trial: Trial
     private(set) var otherNode = ""
+    /// The name of the database's volume.
+    var volume = "data"
 
     private init(_ trial: Trial) { self.trial = trial }
 
@@ -154,7 +172,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         }.get()
     }
 
-    var schema: Int { max(1, -(trial.rows(of: "data").min() ?? 0)) }
+    var schema: Int { max(1, -(trial.rows(of: volume).min() ?? 0)) }
     var starts: Int { trial.cluster.hosts.map(\.starts.count).reduce(0, +) }
 
     var answers: Set<String> {
@@ -178,6 +196,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         for (index, service) in app.services.enumerated() {
             // The simulator cannot back up pushed images.
             if service.name != "db" { app.services[index].image = "docker.io/library/shop:\(version)" }
+            if service.name == "db" { app.services[index].volumes[0].name = volume }
             if service.job != nil { app.services[index].process.env = ["JOB=1"] }
             if service.job != nil, migrates { app.services[index].process.args.insert(Trial.migrates, at: 2) }
         }
@@ -242,9 +261,9 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
     }
 
     func plan(undo: Bool = false) throws -> BackupRestoreSummary {
-        try trial.terminal.run(nil, isCoordinated: true) { _, backups in
+        try trial.terminal.run(nil, isCoordinated: true) { [volume] _, backups in
             let plan = Mutex(BackupRestoreSummary())
-            try await backups.planRestore(.with { ($0.name, $0.undo) = ("shop.data", undo) }) { event in
+            try await backups.planRestore(.with { ($0.name, $0.undo) = ("shop.\(volume)", undo) }) { event in
                 if event.hasPlan { plan.withLock { $0 = event.plan } }
             }
             return plan.withLock { $0 }
@@ -252,7 +271,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
     }
 
     func restore(_ configure: (inout BackupRestoreRequest) -> Void = { _ in }) throws {
-        var request = BackupRestoreRequest.with { $0.name = "shop.data" }
+        var request = BackupRestoreRequest.with { $0.name = "shop.\(volume)" }
         configure(&request)
         try trial.terminal.run(nil, isCoordinated: true) { [request] in try await $1.restore(request) { _ in } }.get()
         trial.cluster.run(for: .seconds(20))

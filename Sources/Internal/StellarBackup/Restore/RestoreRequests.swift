@@ -100,8 +100,14 @@ extension BackupSession {
                     + "\(Remedy("backups", "restore", names.app, "--at", "ID")) (see: \(Remedy("backups", "list")))"
             )
         }
+        // The code of a backup's time knows its volumes by their names of that time.
+        let app = request.withCode || request.undo ? nil : current?.app
         let chosen =
-            if let planned { planned } else { try await chooseBackup(for: names, at: at, isDeployed: current != nil) }
+            if let planned {
+                planned
+            } else {
+                try await chooseBackup(for: names, at: at, isDeployed: current != nil, followingRenamesIn: app)
+            }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
         if let subject = backup.beforeRestore, VolumeID(subject) != nil,
@@ -213,7 +219,8 @@ extension BackupSession {
     private func chooseBackup(
         for names: RestoreNames,
         at: String,
-        isDeployed: Bool
+        isDeployed: Bool,
+        followingRenamesIn deployed: App? = nil
     ) async throws -> ChosenBackup {
         let (catalog, candidates) = try await candidates(at: at)
         let (app, subject) = (names.app, names.volume?.description ?? names.app)
@@ -226,7 +233,12 @@ extension BackupSession {
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
             let manifest = try await repository.manifest(of: backup)
-            let volumes = manifest.savedVolumes.filter { $0.app == app }
+            var volumes = manifest.savedVolumes.filter { $0.app == app }
+            if let volume = names.volume, backup.beforeRestore == nil,
+                manifest.formerID(of: volume, in: deployed) != nil
+            {
+                volumes.append(volume)
+            }
             let desired = manifest.state.desiredApp(named: app)
             guard desired != nil || !volumes.isEmpty || backup.beforeRestore != nil else { continue }
             let contents = SavedParts(backup: backup, volumes: volumes, hasSettings: desired != nil)
@@ -312,9 +324,13 @@ extension BackupSession {
             )
         }
         var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
-        let files = manifest.volumes.first { $0.status.volume == volume }
+        let saved = manifest.formerID(of: volume, in: current?.app) ?? volume
+        if saved != volume { plan.warnings.append("volume \(volume) was named \(saved) at the time of this backup") }
+        let files = manifest.volumes.first { $0.status.volume == saved }
         if let current, target == volume, files == nil || current.restore?.settings != nil {
-            try keepSettings(of: current, in: &plan, loading: files == nil ? manifest.dumps(thatFill: volume) : [])
+            var dumps = files == nil ? manifest.dumps(thatFill: saved) : []
+            for index in dumps.indices { dumps[index].replaces.replace([saved], with: [volume]) }
+            try keepSettings(of: current, in: &plan, loading: dumps)
         }
         if let files { try plan.add(files, as: target, in: current) }
         guard plan.volumes.contains(target) else {
@@ -468,6 +484,22 @@ extension BackupManifest {
     /// The volumes that were saved as files or as a dump.
     fileprivate var savedVolumes: [VolumeID] {
         Set(volumes.map(\.status.volume) + dumps.flatMap(\.replaces)).sorted()
+    }
+
+    /// The id that a volume had in this backup, if `app` has renamed it since: the unused volume that was mounted in its place.
+    fileprivate func formerID(of volume: VolumeID, in app: App?) -> VolumeID? {
+        guard let app, let then = state.desiredApp(named: volume.app)?.app, then.services(using: volume).isEmpty else {
+            return nil
+        }
+        let candidates = app.services(using: volume).flatMap { service in
+            let replica = ContainerID(app: app.name, service: service.name, replica: volume.replica?.replica ?? 0)
+            let mounts = service.volumes.filter { $0.id(for: replica) == volume }
+            return (then.service(named: service.name)?.volumes ?? []).filter { old in
+                mounts.contains { $0.destination == old.destination && $0.subpath == old.subpath }
+            }.map { $0.id(for: replica) }
+        }
+        let saved = savedVolumes
+        return saved.contains(volume) ? nil : candidates.first { saved.contains($0) && app.services(using: $0).isEmpty }
     }
 
     /// The dumps with data of a volume, and those of any other volume that loading them empties.
