@@ -199,7 +199,7 @@ extension ClusterSnapshot {
         }
         let history = AppHistory(of: app, in: store)
         if let start = store.serverErrors(of: app, on: reporting)?.failingSince {
-            failingSites.append((app, history.recentDeploy(of: desired, before: start)))
+            failingSites.append((app, history.recentDeploy(of: desired, before: start, nodes: reporting)))
         }
         lostDeploys += history.lost(in: desired).prefix(1)
         lostRemovals[app] = AppRemoval.lost(in: desired, store: store).last?.origin

@@ -105,7 +105,7 @@ struct DeployOrderTests {
         try await DatabaseCluster.with(Self.shop(1, asJob: asJob)) { [broken, pausing] test in
             test.deploy(pausing, refusal: "was not rolled back")
             test.run(.stop("shop"))
-            test.deploy(pausing, refusal: "Start it first")
+            test.deploy(pausing, refusal: "sctl up -d")
             let up = DeployExtent(startsStopped: true)
             if next == "rollback" { test.rollBack() }
             if next == "failed up" { test.run(.deploy(broken, extent: up), refusal: "was rolled back") }

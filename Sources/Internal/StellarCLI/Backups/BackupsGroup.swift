@@ -119,7 +119,7 @@ struct BackupsRestore: Verb {
         usage: "sctl [global options] backups restore <name> [--at <backup>] [--as <name>] [options]",
         discussion: """
             Shows a plan, and asks first. The app keeps running while the backup is downloaded and its current state \
-            is backed up. It then restarts with the restored data. Stopped services stay stopped. The command exits with 0 only if the app then works.
+            is backed up. It then restarts with the restored data. Stopped services stay stopped. The command exits with 0 only if the services that use the data then work.
 
             A copy under another name has no host names, published ports or schedules. To restore a \
             whole cluster, see 'sctl cluster init'.

@@ -216,6 +216,7 @@ struct ClusterInit: Verb {
         return [
             "Scheduled backups are on. Next, point your DNS records at this server.",
             "On each other machine that was logged in to the old cluster, run: \(Remedy("login", "--addr", address)) ~/.config/stellar/login",
+            "On those that used SSH: \(Remedy("context", "add", "NAME", "ssh://USER@HOST"))",
             "To add another server: \(Remedy("node", "add", "USER@HOST"))",
         ]
     }

@@ -43,7 +43,7 @@ enum Interruption {
     static func explainDuringRestore() {
         prepare(
             farewell:
-                "\ninterrupted; if the download had finished, the restore continues (see: \(Remedy("why", "APP")))\n"
+                "\ninterrupted; if the download had finished, the restore continues (see: \(Remedy("ls")))\n"
         )
         signal(SIGINT) { number in
             Interruption.writeFarewell()

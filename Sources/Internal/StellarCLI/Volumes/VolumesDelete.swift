@@ -39,13 +39,12 @@ struct VolumesRename: Verb {
         abstract: "Rename a volume and keep its data.",
         usage: "sctl [global options] volumes rename <name> <new-name>",
         discussion: """
-            Stop the service first. Afterwards, change the volume's name in your file, deploy it, and start the service.
+            Stop the service first. Afterwards, change the volume's name in your file, and run 'sctl up -d'.
 
             EXAMPLES:
               sctl stop shop.db
               sctl volumes rename shop.data shop.orders
-              sctl deploy -f shop.yaml
-              sctl start shop.db
+              sctl up -d -f shop.yaml
             """
     )
 

@@ -34,6 +34,8 @@ struct AppExplainer {
         return lines + pending + isolationWarning
     }
 
+    private var availableNodes: Set<String> { Array(snapshot.nodes.values).availableIDs }
+
     /// A node that reaches no peer cannot tell their failure from its own disconnection.
     private var isolationWarning: [String] {
         let peers = snapshot.nodes.values.filter {
@@ -65,7 +67,8 @@ struct AppExplainer {
         if let desired {
             let stopped = desired.stopped(selection).map { service in
                 let name = "\(selection.app).\(service.name)"
-                return "\(name) has 0 replicas. To start it: \(desired.commandToStart(service.name))."
+                let state = desired.override(of: service.name).isStopped ? "is stopped" : "has 0 replicas"
+                return "\(name) \(state). To start it: \(desired.commandToStart(service.name))."
             }
             guard !slots.isEmpty || !leaving.isEmpty || !stopped.isEmpty || selection.service == nil else { return nil }
             let volumeProblems = snapshot.volumeProblems(of: desired)
@@ -87,7 +90,7 @@ struct AppExplainer {
             let losses = AppHistory(of: selection.app, in: snapshot.store).lossWarnings(for: desired)
             let problems =
                 serverErrors(desired, now: now) + crashesAfterDeploy(slots, desired, now: now) + losses + stopped
-                + refusedHosts() + snapshot.store.hostProblems(on: Array(snapshot.nodes.values).availableIDs)
+                + refusedHosts() + snapshot.store.hostProblems(on: availableNodes)
                 + rollout(desired) + undecodable + outOfMemoryKills(now: now)
             let parts =
                 isVerbose
@@ -108,7 +111,7 @@ struct AppExplainer {
         guard let errors = snapshot.serverErrors(of: desired.name) else { return [] }
         let history = AppHistory(of: desired.name, in: snapshot.store)
         let start = errors.failingSince ?? (errors.errors > errors.requests / 4 ? now : nil)
-        let deploy = start.flatMap { history.recentDeploy(of: desired, before: $0) }
+        let deploy = start.flatMap { history.recentDeploy(of: desired, before: $0, nodes: availableNodes) }
         let logs =
             "To list them: \(Remedy("proxy", "logs", desired.name)). For the app's logs: \(Remedy("logs", desired.name))"
         return ["\(errors.summary(of: desired.name)). \(logs)"] + [deploy].compactMap(\.self)
@@ -124,7 +127,7 @@ struct AppExplainer {
         }
         guard isCrashing, snapshot.serverErrors(of: desired.name)?.failingSince == nil else { return [] }
         let history = AppHistory(of: desired.name, in: snapshot.store)
-        return [history.recentDeploy(of: desired, before: now)].compactMap(\.self)
+        return [history.recentDeploy(of: desired, before: now, nodes: availableNodes)].compactMap(\.self)
     }
 
     /// Whether a replica is being restarted after a crash, or has just been.
@@ -250,7 +253,7 @@ struct AppExplainer {
             lines.append("A deploy of \(name) has stopped: \(desired.describeStop(stop.failure)).")
         }
         guard let rollout = desired.rollout else { return lines }
-        guard !desired.isWaitingForNode(available: Array(snapshot.nodes.values).availableIDs) else {
+        guard !desired.isWaitingForNode(available: availableNodes) else {
             let cancel = rollout.update?.isRollback == true ? "" : " To cancel it: \(Remedy("rollback", name))."
             return lines + ["The rollout continues when a node is back.\(cancel)"]
         }

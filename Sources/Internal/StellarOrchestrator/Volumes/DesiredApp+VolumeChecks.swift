@@ -18,7 +18,8 @@ extension DesiredApp {
             if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
                 throw AppError(
                     .failedPrecondition,
-                    "volume \(volume) was renamed to \(renamed); deploy an app file with the new name. \(confirm)"
+                    "volume \(volume) was renamed to \(renamed). Use the new name in the file, or stop its services and "
+                        + "rename it back: \(Remedy("volumes", "rename", renamed, volume)). \(confirm)"
                 )
             }
             // A new, empty volume is suspicious only if the old spec did not declare it and an existing volume with data is
@@ -29,9 +30,9 @@ extension DesiredApp {
             let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
             let steps =
                 users.map { "\(Remedy("stop", $0))" } + [
-                    "\(Remedy("volumes", "rename", old, volume))", "this deploy again",
+                    "\(Remedy("volumes", "rename", old, volume))",
+                    users.isEmpty ? "this deploy again" : "\(Remedy("up", "-d"))",
                 ]
-                + (users.isEmpty ? [] : ["\(Remedy("start", app.name))"])
             throw AppError(
                 .failedPrecondition,
                 "volume \(volume) would start empty, while volume \(old) has data and would no longer be used. To keep the data, run "

@@ -61,7 +61,7 @@ extension DesiredApp {
                 let step = service.job == nil ? "its pre_start steps" : "it"
                 throw AppError(
                     .failedPrecondition,
-                    "\(app.name).\(service.name) is stopped, so the deploy cannot run \(step). Start it first: \(commandToStart(service.name))"
+                    "\(app.name).\(service.name) is stopped, so the deploy cannot run \(step). To deploy and start it: \(Remedy("up", "-d"))"
                 )
             }
             guard !service.preStart.isEmpty else { continue }

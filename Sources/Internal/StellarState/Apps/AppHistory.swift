@@ -335,7 +335,7 @@ extension DesiredApp {
         var declared = new
         declared.process.recreations = old.process.recreations
         let fields = declared.fieldChanges(since: old).map(\.field).filter { $0.hasPrefix("process.") }
-        if fields.isEmpty, new.process.recreations != old.process.recreations { return "forced replacement" }
+        if fields.isEmpty, new.process.recreations != old.process.recreations { return "new containers" }
         let names = fields.filter { $0.hasPrefix(prefix) }.map { $0.dropFirst(prefix.count) }
         var parts = names.prefix(variableLimits.count).map { "variable \($0.prefix(variableLimits.length))" }
         if parts.count < names.count { parts.append("and \(names.count - parts.count) more") }

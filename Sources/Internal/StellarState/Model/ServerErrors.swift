@@ -48,8 +48,11 @@ extension AppHistory {
 
     /// A sentence that names the app's current version and the way back, if that version came shortly before a problem.
     ///
-    /// - Parameter start: When the problem began, in seconds since 1970.
-    package func recentDeploy(of desired: DesiredApp, before start: Int64) -> String? {
+    /// - Parameters:
+    ///   - start: When the problem began, in seconds since 1970.
+    ///   - nodes: The nodes that are up. If the app has a replica on another one, that is the likelier cause.
+    package func recentDeploy(of desired: DesiredApp, before start: Int64, nodes: Set<String>) -> String? {
+        guard desired.assignment.entries.allSatisfy({ nodes.contains($0.node) }) else { return nil }
         guard desired.hasSucceeded, let entry = current(in: desired), let earlier = rollbackTarget(for: desired),
             entry.changesCode, entry.time <= start, entry.time >= start &- Self.suspiciousSeconds
         else { return nil }
