@@ -129,6 +129,8 @@ import Testing
             let node = try NodeIdentity.found(node: "a", in: "\(directory)/a")
             let (old, new) = (try node.authority, try CertificateAuthority.make(cluster: node.own.cluster))
             #expect(throws: (any Error).self) { try node.saveNext(.init(certificate: new.certificate, key: "")) }
+            let nextKey = try node.nextKeyPair.publicKey
+            try expectNotEqual(node.keyPair.publicKey, nextKey)
             try node.saveNext(new)
             #expect(throws: (any Error).self) { try node.saveNext(old) }
             try expectEqual(node.authority, old)
@@ -138,6 +140,8 @@ import Testing
             try expectEqual(node.authority, old)
             try await node.installNext { _, _ in }
             try expectEqual(node.authority, new)
+            try expectEqual(node.keyPair.publicKey, nextKey)
+            try expectEqual(NodeIdentity(in: "\(directory)/a")?.fingerprint, node.fingerprint)
         }
     }
 

@@ -73,8 +73,14 @@ extension Overlay {
     }
 
     /// Replaces the device's peers, without interrupting those that stay the same.
-    package func setPeers(_ peers: [WireGuardPeer]) async throws {
-        let changes = try await wireGuardState().changes(to: peers)
+    ///
+    /// - Parameter presharedKey: 32 bytes in base64, which every handshake needs (WireGuard paper, section 5.2).
+    package func setPeers(_ peers: [WireGuardPeer], presharedKey: String) async throws {
+        let state = try await wireGuardState()
+        // `wg set` reads each peer's key from a file, and a pipe can be read only once.
+        let keys = state.configuration(giving: peers, presharedKey: presharedKey)
+        if !keys.isEmpty { _ = try await run("wg", ["addconf", wireguardName, "/dev/stdin"], input: keys) }
+        let changes = state.changes(to: peers)
         if !changes.isEmpty { _ = try await run("wg", ["set", wireguardName] + changes) }
     }
 

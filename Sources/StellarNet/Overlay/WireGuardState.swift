@@ -31,6 +31,7 @@ package struct WireGuardPeer: Sendable, Hashable {
 /// The state of a WireGuard device, parsed from `wg show NAME dump` (wg(8)).
 package struct WireGuardState: Sendable, Hashable {
     struct Peer: Hashable {
+        var presharedKey: String
         /// The peer's `address:port`, which WireGuard updates if the peer roams.
         var endpoint: String
         var networks: Set<String>
@@ -54,6 +55,7 @@ package struct WireGuardState: Sendable, Hashable {
                 (publicKey, port) = (fields[1], UInt16(fields[2]) ?? 0)
             } else if fields.count >= 8 {
                 peers[fields[0]] = Peer(
+                    presharedKey: fields[1],
                     endpoint: fields[2],
                     networks: Set(fields[3].split(separator: ",").map(String.init)),
                     handshake: Int(fields[4]) ?? 0
@@ -68,6 +70,15 @@ package struct WireGuardState: Sendable, Hashable {
     package func carries(_ address: IPv4Address, to key: WireGuardKey, now: Int) -> Bool {
         guard let peer = peers[key.description] else { return false }
         return peer.networks.contains("\(address)/32") && now - peer.handshake < Self.sessionSeconds
+    }
+
+    /// Returns the input for `wg addconf NAME` that sets the preshared key of the peers that lack it; empty if none does.
+    func configuration(giving wanted: [WireGuardPeer], presharedKey: String) -> String {
+        wanted.filter { peers[$0.key.description]?.presharedKey != presharedKey }.map { peer in
+            // A section replaces the peer's networks, so it must repeat them.
+            "[Peer]\nPublicKey = \(peer.key)\nPresharedKey = \(presharedKey)\n"
+                + peer.networks.sorted().map { "AllowedIPs = \($0)\n" }.joined()
+        }.joined()
     }
 
     /// Returns the arguments for `wg set NAME` that bring the peers up to date, or none if nothing differs.

@@ -226,7 +226,13 @@ struct SecuredClusterTests {
             try await cluster.seeEachOther()
             try await second.sctl("cluster", "token")
             let keys = try first.gossipKeys()
+            let nodeKeys = {
+                try cluster.nodes.map { try Data(contentsOf: URL(filePath: "\($0.dataDirectory)/pki/node.key")) }
+            }
+            let copied = try nodeKeys()
             try await second.sctl("cluster", "rotate")
+            // Every handshake shows a node's new certificate, so the copied key must not fit it.
+            try expectValue(nodeKeys()) { Set($0).isDisjoint(with: copied) }
             try expectNotEqual(first.gossipKeys(), keys)
             #expect(try await !counts())
             try await expectOrder(

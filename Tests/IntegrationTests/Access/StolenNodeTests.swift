@@ -53,6 +53,10 @@ struct StolenNodeTests {
                 login: await stolen.sctl("access", "grant", "thief", "--role", "admin")
             )
             try await eventually("the thief's login works") { try await laptop.inside(thief + ["ls"]).status == 0 }
+            // From the first revocation on, a node accepts only the keys that it knows.
+            try await home.sctl("access", "grant", "former", "--role", "view")
+            try await home.sctl("access", "revoke", "former")
+            try await cluster.settle()
             offline.kill()
             try await home.sees([(offline, "dead")])
 

@@ -32,6 +32,23 @@ struct HiddenNodeTests {
                 return groups == ["main", "main", "site-\(shop.name)", "site-\(shop.name)", "site-\(remote.name)"]
             }
 
+            // After a rotation, a copied WireGuard key lacks the tunnels' preshared key.
+            func presharedKeys() async throws -> Set<Substring> {
+                var keys: Set<Substring> = []
+                for node in cluster.nodes {
+                    let shown = try await node.inside("wg", "show", "wg-\(node.tunnelBridge)", "preshared-keys").output
+                    keys.formUnion(shown.split(separator: "\n").map { $0.drop { $0 != "\t" } })
+                }
+                return keys
+            }
+            let copied = try await presharedKeys()
+            try await shop.sctl("cluster", "rotate")
+            try await expectValue(presharedKeys()) { $0.count == 1 && $0.isDisjoint(with: copied) }
+            await shop.stop()
+            try await requireStatus(shop.inside("ip", "link", "delete", "wg-\(shop.tunnelBridge)"), 0)
+            try await shop.start()
+            try await shop.exchangesPackets(with: remote)
+
             let relay = try await eventually("a public node is the relay") { () -> StellarCluster.Node? in
                 let connection = try await shop.connection(to: remote)
                 return servers.first { connection == "via \($0.name)" }

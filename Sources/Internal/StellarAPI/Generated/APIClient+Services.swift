@@ -716,9 +716,9 @@ extension APIClient {
             try await client.call(StellarMethods.PeerNode.checkAddress, request)
         }
 
-        /// Runs one step of a CA rotation.
-        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws {
-            try await client.send(StellarMethods.PeerNode.changeAuthority, request)
+        /// Runs one step of a CA rotation, and returns the credential of the key that the node uses with the new CA.
+        package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws -> AccessCredential {
+            try await client.call(StellarMethods.PeerNode.changeAuthority, request)
         }
 
         /// Returns the resource usage of the replicas.

@@ -319,9 +319,21 @@ public nonisolated struct AccessJoinResponse: Sendable {
     /// The cluster's gossip keys. The first key is used for encryption.
     public var gossipKeys: [Data] = []
 
+    /// The admitting node's credential. A node that rejoins after a rotation has only the earlier keys.
+    public var peer: AccessCredential {
+      get {_peer ?? AccessCredential()}
+      set {_peer = newValue}
+    }
+    /// Returns true if `peer` has been explicitly set.
+    public var hasPeer: Bool {self._peer != nil}
+    /// Clears the value of `peer`. Subsequent reads from it will return its default value.
+    public mutating func clearPeer() {self._peer = nil}
+
     public var unknownFields = SwiftProtobuf.UnknownStorage()
 
     public init() {}
+
+    fileprivate var _peer: AccessCredential? = nil
   }
 
   public init() {}
@@ -1269,7 +1281,7 @@ nonisolated extension AccessJoinResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = AccessJoinResponse.protoMessageName + ".Admission"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{3}authority_certificate\0\u{3}authority_key\0\u{3}gossip_keys\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{3}authority_certificate\0\u{3}authority_key\0\u{3}gossip_keys\0\u{1}peer\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1281,12 +1293,17 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
       case 2: try { try decoder.decodeSingularStringField(value: &self.authorityCertificate) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.authorityKey) }()
       case 4: try { try decoder.decodeRepeatedBytesField(value: &self.gossipKeys) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._peer) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.certificate.isEmpty {
       try visitor.visitSingularStringField(value: self.certificate, fieldNumber: 1)
     }
@@ -1299,6 +1316,9 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
     if !self.gossipKeys.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.gossipKeys, fieldNumber: 4)
     }
+    try { if let v = self._peer {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1307,6 +1327,7 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
     if lhs.authorityCertificate != rhs.authorityCertificate {return false}
     if lhs.authorityKey != rhs.authorityKey {return false}
     if lhs.gossipKeys != rhs.gossipKeys {return false}
+    if lhs._peer != rhs._peer {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

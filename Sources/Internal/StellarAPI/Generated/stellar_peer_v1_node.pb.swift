@@ -91,6 +91,9 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
 
   public var key: String = String()
 
+  /// With INSTALL: the credentials that the nodes returned for PREPARE.
+  public var nodes: [AccessCredential] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum Step: SwiftProtobuf.Enum, Swift.CaseIterable {
@@ -675,7 +678,7 @@ nonisolated extension PeerNodeVolumeSizesResponse: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeChangeAuthorityRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}certificate\0\u{1}key\0\u{1}nodes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -686,6 +689,7 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
       case 1: try { try decoder.decodeSingularEnumField(value: &self.step) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.key) }()
+      case 4: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
       default: break
       }
     }
@@ -701,6 +705,9 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if !self.key.isEmpty {
       try visitor.visitSingularStringField(value: self.key, fieldNumber: 3)
     }
+    if !self.nodes.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -708,6 +715,7 @@ nonisolated extension PeerNodeChangeAuthorityRequest: SwiftProtobuf.Message, Swi
     if lhs.step != rhs.step {return false}
     if lhs.certificate != rhs.certificate {return false}
     if lhs.key != rhs.key {return false}
+    if lhs.nodes != rhs.nodes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -7,7 +7,7 @@ import SwiftProtobuf
 struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rotate",
-        abstract: "Replace the cluster's CA, gossip key, proxy CA and database keys.",
+        abstract: "Replace the cluster's CA and the keys of all nodes.",
         usage: "sctl [global options] cluster rotate [--force | --gossip-key]",
         discussion: """
             Run this after removing a node, or if someone may have copied a node's keys. All \
@@ -17,7 +17,7 @@ struct ClusterRotate: Verb {
             """
     )
 
-    static let summary = "the cluster has a new CA, gossip key, proxy CA and database keys"
+    static let summary = "the cluster has a new CA, and its nodes have new keys"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

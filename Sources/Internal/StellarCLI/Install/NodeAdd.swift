@@ -167,7 +167,6 @@ private struct Enrollment {
         try context.setHost(installer.host.target, of: installer.name)
         if hasMissedRotation, let entry {
             try await waitForContact(with: entry)
-            installer.configuration["PeerCredential"] = nil
             isReconnected = true
         }
         installer.configuration["JoinToken"] = nil
@@ -219,7 +218,6 @@ private struct Enrollment {
         // Its other peers may include the stolen node.
         let name = overlay == "wireguard" ? try peer.host.facts().configuration.publicName : nil
         installer.configuration.setPeer(peer.address, name: name)
-        installer.configuration["PeerCredential"] = try await hosts.credential(of: peer.name)
         try await addJoinToken()
         // Without the token and the peer, a node that has no identity would create a cluster.
         try installer.save()

@@ -127,7 +127,7 @@ struct PeerNodeService: Sendable {
                 try await cluster.checkAddress(request, of: caller)
             },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
-                try await rotation?.apply(request)
+                try await rotation?.apply(request) ?? AccessCredential()
             },
             .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
                 try admissions?.admit(request.name, code: request.code)

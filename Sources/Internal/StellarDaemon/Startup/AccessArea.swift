@@ -18,14 +18,13 @@ enum AccessArea {
             try? known.renewIfDue(now: known.clock.now, logger)
             return known
         }
-        if hasDatabase(configuration) {
-            logger.warning("this node has a database, but its identity is missing; it needs a new one")
-        }
-        return try await newIdentity(configuration, logger)
-    }
-
-    private static func hasDatabase(_ configuration: DaemonConfiguration) -> Bool {
-        access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0
+        let hasDatabase = access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0
+        if hasDatabase { logger.warning("this node has a database, but its identity is missing; it needs a new one") }
+        var identity = try await newIdentity(configuration, logger)
+        identity.hasEarlierState = hasDatabase
+        // A new database gets every key from the peers.
+        if !hasDatabase { identity.forgetAdmittingPeer() }
+        return identity
     }
 
     /// Joins the peers' cluster, or creates a new one.
@@ -76,7 +75,6 @@ enum AccessArea {
         if !file.exists { try file.save(Keyring(GossipKey(using: &random))) }
         var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
         identity.isFounder = true
-        identity.hasEarlierState = hasDatabase(configuration)
         logger.notice(
             "created a cluster; add nodes with --peer, and approve waiting nodes with: \(Remedy("cluster", "admit"))",
             metadata: ["cluster": "\(identity.own.cluster)"]

@@ -8,6 +8,7 @@ import StellarRPC
 import StellarState
 import StellarStore
 import StellarSystem
+import SwiftProtobuf
 import Synchronization
 
 /// Runs the background tasks of access control, such as certificate renewal and gossip key rotation.
@@ -62,12 +63,15 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
+    /// Lists a peer whose key this node's store may lack. The other keys then arrive through that peer.
     private func trustPeer() async {
-        let credential = context.configuration.peerCredential
-        guard !credential.isEmpty else { return }
+        let configured = context.configuration.peerCredential
+        let admitting = parts.identity.admittingPeer
+        guard !configured.isEmpty || admitting != nil else { return }
         let controller = controller("cannot use PeerCredential; remove it from the configuration file")
         await controller.run {
-            try await parts.records.addMissedNode(json: credential)
+            try await parts.records.addMissedNode(admitting ?? AccessCredential(jsonString: configured))
+            parts.identity.forgetAdmittingPeer()
             controller.stop()
         }
     }

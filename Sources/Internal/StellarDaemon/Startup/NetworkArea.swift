@@ -78,7 +78,7 @@ struct NetworkArea: Sendable {
         else { return nil }
         let seeds = AccessArea.otherPeers(configuration).map { HostPort(host: $0.host, port: api.port).description }
         let tunnels = NodeTunnels(
-            .init(port: port, gossipPort: UInt16(clamping: gossipPort), seeds: seeds),
+            .init(port: port, gossipPort: UInt16(clamping: gossipPort), seeds: seeds, identity: context.identity),
             overlay: Overlay(bridge: configuration.bridge, keyPath: "\(configuration.dataDirectory)/wireguard.key"),
             pathMTUs: pathMTUs,
             cluster: cluster,

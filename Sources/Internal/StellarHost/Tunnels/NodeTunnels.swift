@@ -14,9 +14,11 @@ package actor NodeTunnels {
         var gossipPort: UInt16
         /// The API addresses of the configured peers, as `host:port`.
         var seeds: [String]
+        /// Has the tunnels' preshared key.
+        var identity: NodeIdentity
 
-        package init(port: UInt16, gossipPort: UInt16, seeds: [String]) {
-            (self.port, self.gossipPort, self.seeds) = (port, gossipPort, seeds)
+        package init(port: UInt16, gossipPort: UInt16, seeds: [String], identity: NodeIdentity) {
+            (self.port, self.gossipPort, self.seeds, self.identity) = (port, gossipPort, seeds, identity)
         }
     }
 
@@ -177,7 +179,7 @@ package actor NodeTunnels {
         guard peers != appliedPeers else { return }
         // Record them first, so that a concurrent repair of the device is not overlooked.
         appliedPeers = peers
-        do { try await overlay.setPeers(peers) } catch {
+        do { try await overlay.setPeers(peers, presharedKey: settings.identity.tunnelKey) } catch {
             appliedPeers = nil
             throw error
         }

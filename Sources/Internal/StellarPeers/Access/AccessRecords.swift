@@ -98,22 +98,29 @@ package struct AccessRecords: Sendable {
         if !changes.isEmpty { try await store.write(changes) }
     }
 
-    /// Returns a node's public keys. There is only one, unless both sides of a network partition admitted the same
-    /// name.
+    /// Deletes the records of the keys that a node had before its current one.
+    func unlistEarlierKeys(of node: NodeIdentity) async throws {
+        let earlier = allCredentials().filter {
+            $0.role == AccessRole.node.rawValue && $0.name == node.own.name && $0.fingerprint != node.fingerprint
+        }
+        if !earlier.isEmpty { try await store.write(earlier.map { Tables.credentials.delete(Self.key(of: $0)) }) }
+    }
+
+    /// Returns a node's public keys. There is only one, except during a rotation, or if both sides of a network partition
+    /// admitted the same name.
     package func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
         let found = store.rows(in: Tables.credentials, prefix: "\(AccessRole.node.rawValue)/\(node)/").map(\.value)
         return found.filter { $0.name == node && $0.cluster == cluster }.map { Array($0.publicKey) }
     }
 
-    package func add(_ credential: AccessCredential) async throws {
-        try await store.write([Tables.credentials.put(credential, at: Self.key(of: credential))])
+    package func add(_ credential: AccessCredential) async throws { try await add([credential]) }
+
+    func add(_ credentials: [AccessCredential]) async throws {
+        try await store.write(credentials.map { Tables.credentials.put($0, at: Self.key(of: $0)) })
     }
 
-    /// Lists a node that was admitted while this one was cut off, unless it is known to be removed.
-    ///
-    /// - Parameter json: The node's credential, from the operator.
-    package func addMissedNode(json: String) async throws {
-        let node = try AccessCredential(jsonString: json)
+    /// Lists a node that got its key while this one was cut off, unless it is known to be removed.
+    package func addMissedNode(_ node: AccessCredential) async throws {
         guard node.role == AccessRole.node.rawValue, !isRemoved(node.name), !isRevoked(node.fingerprint),
             !store.contains(Self.key(of: node), in: Tables.credentials)
         else { return }

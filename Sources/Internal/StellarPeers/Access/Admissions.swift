@@ -120,12 +120,14 @@ package final class Admissions: Sendable {
             node: AccessCredential(node: own, publicKey: key, expiry: expiry)
         )
         let gossipKeys = await keys().map { Data($0.bytes) }
+        let peer = records.allCredentials().first { $0.fingerprint == identity.fingerprint }
         try await responses.send(
             .with {
                 $0.admission.certificate = certificate
                 $0.admission.authorityCertificate = authority.certificate
                 $0.admission.authorityKey = authority.key
                 $0.admission.gossipKeys = gossipKeys
+                if let peer { $0.admission.peer = peer }
             }
         )
     }

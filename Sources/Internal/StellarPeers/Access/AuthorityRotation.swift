@@ -8,8 +8,8 @@ import StellarStore
 package import StellarSystem
 import SwiftProtobuf
 
-/// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also gets new keys for its
-/// database, for gossip and for the proxy's CA.
+/// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also gets new keys for itself,
+/// its database, gossip and the proxy's CA, and a new preshared key for WireGuard, so that no copy of its disk gives access.
 ///
 /// Each node saves the new CA, restarts its daemon, and installs the CA before it opens a port. So no process ever trusts
 /// both CAs, and no connection or call of a thief outlives the old one. Containers keep running.
@@ -40,7 +40,7 @@ package struct AuthorityRotation: Sendable {
             guard !problems.isEmpty, !isForced else { return }
             throw StellarError(
                 .failedPrecondition,
-                "\(problems.joined(separator: "; ")). A node that misses the new CA is cut off until an admin adds it again. "
+                "\(problems.joined(separator: "; ")). A node that misses the new CA is cut off, also from the tunnels, until an admin adds it again. "
                     + "Start or remove it first, or run: \(Remedy("cluster", "rotate", "--force"))"
             )
         }
@@ -50,7 +50,7 @@ package struct AuthorityRotation: Sendable {
         let clients = await cluster.clients.restricted(to: records.isListed)
         defer { Task { await clients.close() } }
         let preparation = PeerNodeChangeAuthorityRequest.with { $0.step = .prepare }
-        try await apply(preparation)
+        let own = try await apply(preparation)
         let ready = await send(preparation, to: others.filter(\.isAvailable), with: clients)
         try requireAll(ready.failures)
         // A node that restarts late would otherwise pause the backups that have been set up since.
@@ -59,9 +59,10 @@ package struct AuthorityRotation: Sendable {
         let new = try CertificateAuthority.make(cluster: credentials.identity.own.cluster)
         let request = PeerNodeChangeAuthorityRequest.with {
             ($0.step, $0.certificate, $0.key) = (.install, new.certificate, new.key)
+            $0.nodes = [own] + ready.keys
         }
         return try await uninterrupted {
-            let (installed, failures) = await send(request, to: ready.nodes, with: clients)
+            let (installed, _, failures) = await send(request, to: ready.nodes, with: clients)
             let current = [cluster.own.id] + installed.map(\.id)
             let steps = RecoverySteps(
                 store: store,
@@ -77,17 +78,19 @@ package struct AuthorityRotation: Sendable {
         }
     }
 
-    /// - Returns: The nodes that have confirmed the step, and the errors of the others.
+    /// - Returns: The nodes that have confirmed the step, their next keys, and the errors of the others.
     private func send(
         _ request: PeerNodeChangeAuthorityRequest,
         to nodes: [NodeView],
         with clients: NodeClients
-    ) async -> (nodes: [NodeView], failures: [String]) {
-        var outcome: (nodes: [NodeView], failures: [String]) = ([], [])
+    ) async -> (nodes: [NodeView], keys: [AccessCredential], failures: [String]) {
+        var outcome: (nodes: [NodeView], keys: [AccessCredential], failures: [String]) = ([], [], [])
         let results = await clients.call(nodes, limit: Self.limit) { try await $0.peerNode.changeAuthority(request) }
         for (node, result) in results {
             switch result {
-            case .success: outcome.nodes.append(node)
+            case .success(let key):
+                outcome.nodes.append(node)
+                outcome.keys.append(key)
             case .failure(let error): outcome.failures.append("\(node.id): \(error.message)")
             }
         }
@@ -95,14 +98,24 @@ package struct AuthorityRotation: Sendable {
     }
 
     /// Applies one step on this node.
-    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
+    ///
+    /// - Returns: The credential of this node's next key.
+    @discardableResult
+    package func apply(_ request: PeerNodeChangeAuthorityRequest) async throws -> AccessCredential {
+        let own = try credentials.nextOwn()
         switch request.step {
         case .prepare: try await cluster.store.database.rotateKey()
         case .install:
+            guard request.nodes.contains(where: { $0.fingerprint == own.fingerprint }) else {
+                throw StellarError(.aborted, "\(own.name) has restarted during the rotation")
+            }
+            // After the restart, a node could not get these from nodes whose keys it does not know.
+            try await credentials.records.add(request.nodes.filter { $0.role == AccessRole.node.rawValue })
             try credentials.identity.saveNext(CertificateAuthority(certificate: request.certificate, key: request.key))
             restart.wake()
         case .unknown, .UNRECOGNIZED: throw StellarError(.invalidArgument, "unknown CA rotation step")
         }
+        return own
     }
 
     /// Installs the CA that an earlier run of the daemon has saved, if any. After a crash, it can be called again.
@@ -112,6 +125,7 @@ package struct AuthorityRotation: Sendable {
         try await identity.installNext { old, new in
             let records = AccessRecords(store: store)
             if old.fingerprint != new.fingerprint { try await records.addNotice(ofReplacing: old) }
+            try await records.unlistEarlierKeys(of: identity)
             try await records.endAllLogins()
             try await records.closeWindow()
             // Every node derives the same values, so none has to wait for another.

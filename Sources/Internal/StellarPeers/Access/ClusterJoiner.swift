@@ -127,6 +127,7 @@ package struct ClusterJoiner: Sendable {
             certificate: admission.certificate,
             key: privateKey,
             CertificateAuthority(certificate: admission.authorityCertificate, key: admission.authorityKey),
+            admittedBy: admission.hasPeer ? admission.peer : nil,
             in: directory
         )
         logger.notice("admitted to the cluster", metadata: ["cluster": "\(identity.own.cluster)"])

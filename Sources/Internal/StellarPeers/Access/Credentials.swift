@@ -139,6 +139,14 @@ package struct Credentials: Sendable {
         try await records.unlist(known.filter { $0.cluster != own.cluster && $0.fingerprint != own.fingerprint })
     }
 
+    /// The credential of the key that this node uses once the CA is replaced.
+    func nextOwn() throws -> AccessCredential {
+        let key = try identity.nextKeyPair.publicKey
+        var next = AccessCredential(node: identity.own, publicKey: key, expiry: identity.expiry)
+        if let known = all(of: next.name, areNodes: true).first { next.created = known.created }
+        return next
+    }
+
     private func all(of name: String, areNodes: Bool) -> [AccessCredential] {
         records.allCredentials().filter { $0.name == name && ($0.role == AccessRole.node.rawValue) == areNodes }
     }

@@ -119,6 +119,10 @@ package struct GossipKeys: Sendable {
         let known = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
         var peers: [Peer] = known.map { (address: $0.address, node: $0.node) }
         for seed in seeds where isAlone { peers.append((address: seed, node: nil)) }
+        // A node that has missed a new CA has no tunnels either.
+        for node in known.compactMap(\.node) where isAlone {
+            peers += records.store.addresses(of: node)?.apiAddresses.map { (address: $0, node: node) } ?? []
+        }
         if !isAlone { await dateCheck.attempt {} }
         guard await cluster.gossip.members().searchesForMissingNodes else { return }
         peers = Array(peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1))

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 package import Logging
 package import StellarAPI
@@ -6,6 +7,7 @@ package import StellarGossip
 import StellarPlatform
 package import StellarRPC
 import StellarSystem
+import SwiftProtobuf
 import Synchronization
 import SystemPackage
 
@@ -18,16 +20,23 @@ package struct NodeIdentity: Sendable {
     /// Whether the identity was created for an existing database, such as a restored one.
     package var hasEarlierState = false
     /// The SHA-256 hash of the node's public key, in hexadecimal.
-    package let fingerprint: String
+    package var fingerprint: String { current.state.withLock { $0.fingerprint } }
     package let clock = CertificateClock()
     private let directory: String
     private let current: Current
 
     /// Also locks the files, so that a renewal never signs with a CA that is being replaced.
     private final class Current: Sendable {
-        let expiry: Mutex<Int64>
+        struct State {
+            var expiry: Int64
+            var fingerprint: String
+            /// The key for the next CA, in PEM format. It is saved only with that CA, so no earlier copy of the disk has it.
+            var nextKey = ""
+        }
 
-        init(expiry: Int64) { self.expiry = Mutex(expiry) }
+        let state: Mutex<State>
+
+        init(_ state: State) { self.state = Mutex(state) }
     }
 
     /// - Returns: nil if the directory does not exist.
@@ -43,8 +52,9 @@ package struct NodeIdentity: Sendable {
         }
         self.own = own
         self.directory = directory
-        fingerprint = Digest.sha256(certificate.publicKey).hexadecimal
-        current = Current(expiry: certificate.expiry)
+        current = Current(
+            .init(expiry: certificate.expiry, fingerprint: Digest.sha256(certificate.publicKey).hexadecimal)
+        )
         try Disk.requireSecret("\(directory)/\(NodeCertificate.authorityFile)")
         _ = try authority
     }
@@ -80,9 +90,9 @@ package struct NodeIdentity: Sendable {
     }
 
     /// The expiry time of the node's certificate, in seconds since 1970.
-    package var expiry: Int64 { current.expiry.withLock { $0 } }
+    package var expiry: Int64 { current.state.withLock { $0.expiry } }
 
-    /// The node's key pair, which never changes.
+    /// The node's key pair, which changes only with the CA, while the daemon starts.
     package var keyPair: KeyPair {
         get throws {
             guard let key = KeyPair(pem: try Self.read(NodeCertificate.keyFile, in: directory)) else {
@@ -97,24 +107,42 @@ package struct NodeIdentity: Sendable {
 
     /// The file with the CA that this node installs at its next start.
     private var nextAuthorityPath: String { "\(directory)/next-authority.pem" }
+    private var nextKeyPath: String { "\(directory)/next.key" }
 
-    /// Saves the CA for ``installNext(preparing:)``. Throws if there already is one.
+    /// The key that this node uses once the CA is replaced. It is the same for as long as the daemon runs.
+    var nextKeyPair: KeyPair {
+        get throws {
+            let pem = try current.state.withLock { state in
+                if state.nextKey.isEmpty { state.nextKey = try KeyPair().pem }
+                return state.nextKey
+            }
+            guard let key = KeyPair(pem: pem) else { throw StellarError(.internalError, "cannot create a node key") }
+            return key
+        }
+    }
+
+    /// Saves the CA and ``nextKeyPair`` for ``installNext(preparing:)``. Throws if a CA is already saved.
     func saveNext(_ authority: CertificateAuthority) throws {
+        let key = try nextKeyPair
         // A CA that cannot sign would keep the daemon from starting.
         guard let saved = CertificateAuthority(file: authority.file),
-            (try? saved.issue(own, publicKey: keyPair.publicKey, expiry: expiry)) != nil
+            (try? saved.issue(own, publicKey: key.publicKey, expiry: expiry)) != nil
         else { throw StellarError(.invalidArgument, "invalid CA: expected a certificate and its key, in PEM format") }
-        try current.expiry.withLock { _ in
+        let pem = key.pem
+        try current.state.withLock { _ in
             guard access(nextAuthorityPath, F_OK) != 0 else {
                 throw StellarError(.aborted, "\(own.name) is restarting for another rotation of the CA")
             }
+            try Disk.replace(nextKeyPath, with: pem, mode: 0o600, isDurable: true)
             try Disk.replace(nextAuthorityPath, with: authority.file, mode: 0o600, isDurable: true)
         }
     }
 
-    /// Replaces the CA with the saved one. Does nothing if there is none.
+    /// Replaces the CA and this node's key with the saved ones. Does nothing if no CA is saved.
     ///
-    /// - Parameter prepare: Runs first, and again if the installation is interrupted.
+    /// The node's certificate is public, so a copy of the old key would otherwise work with the new CA too.
+    ///
+    /// - Parameter prepare: Runs once the new key is in use, and again if the installation is interrupted.
     func installNext(
         preparing prepare: (_ old: CertificateAuthority, _ new: CertificateAuthority) async throws -> Void
     ) async throws {
@@ -122,6 +150,11 @@ package struct NodeIdentity: Sendable {
         guard let next = ProcFile.read(nextAuthorityPath).flatMap(CertificateAuthority.init(file:)) else {
             throw StartError("cannot read the cluster's new CA from \(nextAuthorityPath)", status: .badConfiguration)
         }
+        guard rename(nextKeyPath, "\(directory)/\(NodeCertificate.keyFile)") == 0 || errno == ENOENT else {
+            throw Disk.failure("rename", nextKeyPath)
+        }
+        let fingerprint = Digest.sha256(try keyPair.publicKey).hexadecimal
+        current.state.withLock { $0.fingerprint = fingerprint }
         try await prepare(authority, next)
         try adopt(next, of: own.cluster)
         guard unlink(nextAuthorityPath) == 0 else { throw Disk.failure("delete", nextAuthorityPath) }
@@ -130,25 +163,25 @@ package struct NodeIdentity: Sendable {
     /// Replaces the CA, and issues a new certificate for this node. If `cluster` is another id, as in a restore, the daemon
     /// must restart afterwards.
     package func adopt(_ authority: CertificateAuthority, of cluster: String) throws {
-        try current.expiry.withLock { expiry in
+        try current.state.withLock { state in
             let end = clock.now.expiry
             let member = AccessIdentity(cluster: cluster, role: .node, name: own.name)
             let certificate = try authority.issue(member, publicKey: keyPair.publicKey, expiry: end)
             // The certificate has the cluster's id, and is written last so that the id shows that both files are there.
             try Self.write(authority.file, to: NodeCertificate.authorityFile, in: directory)
             try Self.write(certificate, to: NodeCertificate.certificateFile, in: directory)
-            expiry = end
+            state.expiry = end
         }
     }
 
     /// Signs a new certificate for the same key, if one is due.
     package func renewIfDue(now: CertificateTime, _ logger: Logger) throws {
-        try current.expiry.withLock { expiry in
-            guard now.isDue(expiry) else { return }
-            let hasExpired = expiry < now.median
+        try current.state.withLock { state in
+            guard now.isDue(state.expiry) else { return }
+            let hasExpired = state.expiry < now.median
             let certificate = try authority.issue(own, publicKey: keyPair.publicKey, expiry: now.expiry)
             try Self.write(certificate, to: NodeCertificate.certificateFile, in: directory)
-            expiry = now.expiry
+            state.expiry = now.expiry
             guard hasExpired else { return logger.info("renewed this node's certificate") }
             logger.notice("renewed this node's expired certificate; other nodes accept it unless this node was removed")
         }
@@ -169,6 +202,7 @@ package struct NodeIdentity: Sendable {
         certificate: String,
         key: String,
         _ authority: CertificateAuthority,
+        admittedBy peer: AccessCredential? = nil,
         in directory: String
     ) throws -> NodeIdentity {
         let new = "\(directory).new"
@@ -177,10 +211,20 @@ package struct NodeIdentity: Sendable {
         try write(certificate, to: NodeCertificate.certificateFile, in: new)
         try write(key, to: NodeCertificate.keyFile, in: new)
         try write(authority.file, to: NodeCertificate.authorityFile, in: new)
+        if let peer { try write(peer.jsonString(), to: peerFile, in: new) }
         guard rename(new, directory) == 0 else { throw Disk.failure("make", directory) }
         guard let identity = try NodeIdentity(in: directory) else { throw Disk.failure("read", directory) }
         return identity
     }
+
+    private static let peerFile = "admitted-by.json"
+
+    /// The node that admitted this one, until ``forgetAdmittingPeer()``. An older database may not have its key.
+    package var admittingPeer: AccessCredential? {
+        ProcFile.read("\(directory)/\(Self.peerFile)").flatMap { try? AccessCredential(jsonString: $0) }
+    }
+
+    package func forgetAdmittingPeer() { unlink("\(directory)/\(Self.peerFile)") }
 
     private var files: NodeCertificate { NodeCertificate(owner: own, directory: directory) }
 
@@ -209,5 +253,14 @@ extension NodeIdentity {
     /// joins. Unlike a gossip key, that is never shown to users or written into a configuration file.
     package var secretSeed: GossipKey? {
         get throws { GossipKey(Digest.sha256(Array(try authority.key.filter { !$0.isWhitespace }.utf8))) }
+    }
+
+    /// The preshared key of all WireGuard tunnels, in base64. It changes with the CA, so a rotation ends the use of a copied
+    /// WireGuard key at its next handshake, and the other tunnels keep their sessions.
+    package var tunnelKey: String {
+        get throws {
+            let key = try authority.key.filter { !$0.isWhitespace }
+            return Data(Digest.sha256(Array("stellar tunnel key\0\(key)".utf8))).base64EncodedString()
+        }
     }
 }
