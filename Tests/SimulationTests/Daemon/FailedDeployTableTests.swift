@@ -190,6 +190,8 @@ final class Trial {
     private var seenStarts = [0, 0]
     private var heldSince: Int64?
     var answers: Set<String> = []
+    /// The name of the volume that migrations write to.
+    var database = "data"
     private var wasDowngraded = false
 
     init(_ cluster: ClusterSimulation, _ shape: Shape) {
@@ -354,7 +356,7 @@ final class Trial {
                     continue
                 }
                 for volume in host.containers["\(start.id)"]?.mounts.keys.map(\.name) ?? [] { write(nil, to: volume) }
-                if start.process.args.contains(Self.migrates), version > schema { write(-version, to: "data") }
+                if start.process.args.contains(Self.migrates), version > schema { write(-version, to: database) }
             }
         }
     }
@@ -375,7 +377,7 @@ final class Trial {
         return home(of: volume)?.disk.contents(of: volume)?.rows ?? []
     }
 
-    private var schema: Int { max(1, -(rows(of: "data").min() ?? 0)) }
+    private var schema: Int { max(1, -(rows(of: database).min() ?? 0)) }
 
     /// Everything about the data that differs from schema 1 with all rows.
     private var data: [String] {

@@ -153,8 +153,10 @@ import Testing
 private final class Shop: @unchecked Sendable {  // why: one thread runs a simulation
     private let trial: Trial
     private(set) var otherNode = ""
-    /// The name of the database's volume.
-    var volume = "data"
+    var volume: String {
+        get { trial.database }
+        set { trial.database = newValue }
+    }
 
     private init(_ trial: Trial) { self.trial = trial }
 
