@@ -20,18 +20,18 @@ cast=$SERVERS_DIR/command.cast
 
 # caption DELAY TEXT: adds text that is not a command's output.
 caption() { printf '%b' "$2" | jq -Rsc "[$1, .]" >> "$events"; }
-scene() { caption 0 "\e[H\e[2J\e[1;36m# $1\e[0m\r\n"; }
+scene() { caption 0 "\e[H\e[2J\e[36m# $1\e[0m\r\n"; }
 end_scene() { caption 5 '\r'; }
 
 # record COMMAND [TEXT [STATUS]]: records a command on the laptop. It must print TEXT, and exit with STATUS (0). Playback takes at
 # most six seconds. The installer's warnings about the lab's kernel, clock and packages are left out.
 record() {
     local seconds
-    caption 1 "\r\n\e[1;32m$ $1\e[0m\r\n"
+    caption 1 "\r\n\e[32m$ $1\e[0m\r\n"
     # The carriage returns mark the start and the end, because the recorder times only output.
     echo "printf '\r'; $1; echo \$? > $work/status; printf '\r'" > "$work/command"
     # The recorder stops at the end of its input, so it reads a pipe that stays open.
-    TERM=xterm termtosvg record "$cast" --screen-geometry 116x24 0<> "$SERVERS_DIR/keyboard" \
+    TERM=xterm termtosvg record "$cast" --screen-geometry 124x28 0<> "$SERVERS_DIR/keyboard" \
         --command "$machines run env LANG=C.UTF-8 PAGER=cat BUILDKIT_PROGRESS=quiet ${credentials[*]} sh $work/command"
     has "${2:-}" jq -j 'arrays[2]' "$cast"
     [ "$(< "$work/status")" = "${3:-0}" ]
