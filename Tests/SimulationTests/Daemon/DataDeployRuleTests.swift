@@ -239,6 +239,34 @@ struct DataDeployRuleTests {
         }
     }
 
+    /// The helper fails when the node with the data has just come back, and is about to start the new image.
+    @Test(arguments: [0, 700, 1400] as [Int64])
+    func aNodeThatReturnsAsTheDeployFailsIsNotDowngraded(milliseconds: Int64) async throws {
+        @Sendable func shop(_ version: Int, _ behaviour: Behaviour) -> App {
+            var (app, helper) = (Self.service("app", version, volume: true), Self.service("helper", version, behaviour))
+            app.node = "n0"
+            helper.node = "n1"
+            return Self.shop(app, helper)
+        }
+        try await Self.with(shop(1, .works)) { test in
+            test.cluster.cutOff(0)
+            test.wait(10)
+            func failHelperAfterReturn() {
+                guard test.cluster.shop(on: 0)?.rollout != nil else {
+                    return test.cluster.after(10_000_000, failHelperAfterReturn)
+                }
+                test.cluster.after(milliseconds * 1_000_000) {
+                    for key in test.cluster.hosts[1].running { test.cluster.endProcess(key, on: 1, status: 1) }
+                }
+            }
+            test.cluster.after(5_000_000_000) { test.cluster.reconnect() }
+            failHelperAfterReturn()
+            test.deploy(shop(2, .startsSlowly), refusal: "may have migrated")
+            test.wait(30)
+            test.expect(test.started.filter { $0.hasPrefix("app") }, ["app 1", "app 2"])
+        }
+    }
+
     /// The user's own image migrates the database, and fails only as a worker.
     @Test(arguments: [UpdatePolicy.Order.startFirst, .stopFirst], [nil, UpdatePolicy.FailureAction.rollback])
     func theVersionThatWorksKeepsServingIfTheOldOneCannotStart(

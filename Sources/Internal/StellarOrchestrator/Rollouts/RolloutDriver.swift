@@ -512,6 +512,13 @@ extension DeployEnding {
     fileprivate mutating func collectEvidence(_ context: OrchestratorContext) async {
         await readStatuses(context)
         guard desired.rollout?.isFirstStart == false else { return }
+        if let nodes = laggingNodes.nonEmpty, let records = context.store.records(of: desired.name) {
+            let plan = AppPlan(from: nil, to: desired)
+            let outcome = await context.dispatcher.apply(records, plan, on: nodes, .noticed, by: .daemon) { _ in }
+            let away = evidence.unreachable.union(outcome.unreachable)
+            await readStatuses(context)
+            evidence.unreachable.formUnion(away)
+        }
         evidence.ready = await EndpointCheck(context: context).ready(in: desired, statuses: evidence.statuses)
         evidence.unwritten = []
         for service in desired.pinned.services where mayHaveWritten(service) && service.writableFolders.isEmpty {
@@ -520,7 +527,9 @@ extension DeployEnding {
     }
 
     private func hasWritten(_ service: Service, _ context: OrchestratorContext) async -> Bool {
-        guard let old = desired.downgrade(of: service) else { return true }
+        guard let old = desired.downgrade(of: service),
+            !evidence.unreachable.contains(where: { $0.service == service.name })
+        else { return true }
         let claims = desired.volumes.claims.filter { claim in
             let replica = ContainerID(
                 app: desired.name,

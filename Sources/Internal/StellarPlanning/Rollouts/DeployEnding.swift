@@ -121,6 +121,13 @@ package struct DeployEnding {
         }
     }
 
+    /// The nodes that may be about to start new code on a replica's data, for example because they have just come back. Until
+    /// they have, their report that nothing was written cannot be trusted.
+    package var laggingNodes: Set<String> {
+        let lagging = replicas.filter { $0.id != failed && desired.upgradesOwnData($0.service) && !mayBeWorking($0) }
+        return Set(lagging.compactMap { desired.assignment[$0.id] })
+    }
+
     /// The services for which neither version is safe until their node is back: here they still wait for a migration, but a
     /// node that is only cut off goes on with the deploy by itself.
     package var undecided: Set<String> {
