@@ -138,7 +138,8 @@ recovers_from_running_out_of_inodes() {
     has volume/greedy.data sctl cluster health --disk
     eventually has 'inodes left' sctl alerts list
     sctl rm greedy
-    sctl volumes delete greedy.data
+    refused 'too full to keep' sctl volumes delete greedy.data
+    sctl volumes delete greedy.data --purge --yes
     eventually on 1 '[ $(stat -f -c %d /) -gt 10000 ]'
     sctl deploy --file greedy.yaml
     signs Edsger

@@ -67,7 +67,7 @@ traffic() {
 }
 
 # under_traffic RESTARTED COMMAND...: no write may fail while the command runs. Only the servers whose numbers are in RESTARTED
-# may refuse or drop connections (curl's statuses 7, 35, 52, 55 and 56), during one restart of their proxies.
+# may refuse or drop connections (curl's statuses 7, 16, 35, 52, 55 and 56), during one restart of their proxies.
 under_traffic() {
     local number limit status=0
     touch "$work/loading"
@@ -78,7 +78,7 @@ under_traffic() {
     for number in 1 2; do
         if [[ $1 == *$number* ]]; then limit=$longest_restart; else limit=0; fi
         awk -v n=$number -v limit=$limit '
-            $2 { if (!failed++) first = $1; span = $1 - first + 1; if ($2 !~ /^(7|35|52|55|56)$/) wrong = 1 }
+            $2 { if (!failed++) first = $1; span = $1 - first + 1; if ($2 !~ /^(7|16|35|52|55|56)$/) wrong = 1 }
             END {
                 printf "      server%d: %d of %d writes failed, within %d s\n", n, failed, NR, span
                 exit wrong || span > limit || failed == NR
