@@ -36,7 +36,7 @@ final class ProxySockets: Sendable {
             state.wanted = wanted
             for (socket, descriptor) in state.held where !wanted.contains(socket) {
                 // An exiting Caddy has a copy, which would keep the port open.
-                if socket.listens { shutdown(descriptor, Int32(SHUT_RD)) }
+                Self.stopListening(descriptor)
                 close(descriptor)
                 state.held[socket] = nil
             }
@@ -68,9 +68,18 @@ final class ProxySockets: Sendable {
             for (socket, descriptor) in state.held where socket.listens {
                 // With this option, others can bind the port of a socket that does not listen.
                 Self.set(SO_REUSEADDR, to: isListening, on: descriptor)
-                _ = isListening ? listen(descriptor, .max) : shutdown(descriptor, Int32(SHUT_RD))
+                if isListening { listen(descriptor, .max) } else { Self.stopListening(descriptor) }
             }
         }
+    }
+
+    /// Does nothing unless the socket listens. Linux would remember that shutdown, although it fails with `ENOTCONN`, and
+    /// every connection accepted later would start half closed.
+    private static func stopListening(_ descriptor: Int32) {
+        var listens: Int32 = 0
+        var size = socklen_t(MemoryLayout<Int32>.size)
+        getsockopt(descriptor, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size)
+        if listens != 0 { shutdown(descriptor, Int32(SHUT_RD)) }
     }
 
     private func synchronize(_ state: inout State) {
