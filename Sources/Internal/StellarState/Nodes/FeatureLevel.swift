@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// Which app settings a daemon can read. Nodes announce their level in gossip.
+/// Which app settings and records a daemon understands. Nodes announce their level in gossip.
 ///
 /// Every node reads every app, to route its traffic. So a setting may be stored only when all nodes have its level.
 package enum FeatureLevel {
@@ -11,8 +11,8 @@ package enum FeatureLevel {
         var isUsed: @Sendable (Service) -> Bool
     }
 
-    /// Version 0.6 has level 1. A release that adds ``settings`` raises it by one.
-    package static let current: UInt32 = 1
+    /// Version 0.6 has level 1, and 0.7 has level 2. A release that adds something that older nodes would mishandle raises it by one.
+    package static let current: UInt32 = 2
 
     /// The settings that were added after level 1.
     package static let settings: [Setting] = []
@@ -21,12 +21,19 @@ package enum FeatureLevel {
     package static func objection(to app: App, among nodes: [NodeView], settings: [Setting] = settings) -> String? {
         for service in app.services {
             for setting in settings where setting.isUsed(service) {
-                guard let node = nodes.first(where: { $0.featureLevel ?? current < setting.level }) else { continue }
-                return
-                    "\(app.name).\(service.name) uses \(setting.name), but the version of Stellar on \(node.id) is too old "
-                    + "for that; upgrade all nodes first: \(Remedy("cluster", "upgrade"))"
+                let use: String = "\(app.name).\(service.name) uses \(setting.name)"
+                if let objection = objection(to: use, needing: setting.level, among: nodes) { return objection }
             }
         }
         return nil
+    }
+
+    /// Names the first of `nodes` that is too old for something; nil if none is.
+    ///
+    /// - Parameter use: A clause that says what needs the level, such as `shop.web uses tty`.
+    package static func objection(to use: String, needing level: UInt32, among nodes: [NodeView]) -> String? {
+        nodes.first { $0.featureLevel ?? current < level }.map {
+            "\(use), but the version of Stellar on \($0.id) is too old for that; upgrade all nodes first: \(Remedy("cluster", "upgrade"))"
+        }
     }
 }
