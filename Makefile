@@ -102,6 +102,7 @@ sim:
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --volumes
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --backups
 	@scripts/test/daemon-sim.sh "$(SEEDS)" --growth
+	@scripts/test/daemon-sim.sh "$(SEEDS)" --sites
 
 sim-report:
 	@scripts/test/gossip-sim.sh report Docs/Internals

@@ -34,6 +34,8 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     var volumeLedger = VolumeLedger()
     /// The backup location; nil unless backups are simulated. With one, containers write only when the scenario says so.
     var storage: SimulatedStorage?
+    /// Called just after a container's process has started on the node with the given index.
+    var onStart: ((ContainerID, Service, Int) -> Void)?
     /// The leases that each node has granted, keyed by node index.
     var grants: [Int: LeaseGrants] = [:]
     /// When each node's daemon last started or resumes from a pause, keyed by node index.
@@ -203,6 +205,18 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     func end() {
         for index in lives.indices { crash(index) }
         run(for: .seconds(1))
+    }
+
+    /// Erases the disks of a cluster that has ended. Returns one without nodes that begins later, with the same backup location.
+    func successor() -> ClusterSimulation {
+        for index in hosts.indices { replaceDisk(index, withCopy: false) }
+        let next: ClusterSimulation = ClusterSimulation(seed: draw(), directory: directory)
+        next.gossip.network = gossip.network
+        next.gossip.network.groups = [:]
+        next.storage = storage
+        next.passed = passed + time / 1_000_000_000
+        next.pass(hours: 1)
+        return next
     }
 
     /// Runs `body` on a dedicated thread, so that only the simulation's scheduler runs the daemons' jobs. `body`

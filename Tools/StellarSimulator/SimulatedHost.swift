@@ -384,6 +384,10 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
                     cluster.endProcess(key, on: life.index, status: status)
                 }
             }
+            if let (cluster, life) = state.simulation, let onStart = cluster.onStart {
+                // The scenario needs this host's lock.
+                cluster.after(0) { onStart(id, container.service, life.index) }
+            }
             // This check only reads the other hosts, so it is safe under this host's lock.
             if needsLease, let (cluster, life) = state.simulation { cluster.startedOnce(key, on: life.index) }
         }

@@ -18,10 +18,19 @@ struct SimulateCommand: AsyncParsableCommand {
     var backups = false
     @Flag(help: "Each run adds nodes at several sites, with commands, drains and partitions, compared with a model.")
     var growth = false
+    @Flag(help: "Each run deploys, rolls back and restores sites that go offline, compared with a model.")
+    var sites: Bool = false
+
+    private var chosen: [DaemonScenario.Focus] {
+        let flags: [(isSet: Bool, focus: DaemonScenario.Focus)] = [
+            (rollouts, .rollouts), (volumes, .volumes), (backups, .backups), (growth, .growth), (sites, .sites),
+        ]
+        return flags.filter(\.isSet).map(\.focus)
+    }
 
     func validate() throws {
-        guard [rollouts, volumes, backups, growth].count(where: { $0 }) <= 1 else {
-            throw ValidationError("use at most one of --rollouts, --volumes, --backups and --growth")
+        guard chosen.count <= 1 else {
+            throw ValidationError("use at most one of --rollouts, --volumes, --backups, --growth and --sites")
         }
     }
 
@@ -31,9 +40,7 @@ struct SimulateCommand: AsyncParsableCommand {
             setenv("SWIFT_DETERMINISTIC_HASHING", "1", 1)
             execv("/proc/self/exe", CommandLine.unsafeArgv)
         }
-        let focus: DaemonScenario.Focus =
-            growth ? .growth : backups ? .backups : volumes ? .volumes : rollouts ? .rollouts : .everything
-        if try await !Simulator.check(seeds: seeds, focus: focus, report: { print($0) }) {
+        if try await !Simulator.check(seeds: seeds, focus: chosen.first ?? .everything, report: { print($0) }) {
             throw ExitCode.failure
         }
     }

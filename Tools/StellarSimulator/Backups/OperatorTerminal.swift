@@ -43,6 +43,8 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
 
     private let cluster: ClusterSimulation
     var history: [String] = []
+    /// The nodes that get no commands, because the scenario has taken them offline.
+    var unreachable: Set<Int> = []
     /// Whether the last command started a process that ``Fault/Kind/badStart`` ends.
     private(set) var startedBadProcess = false
 
@@ -60,8 +62,11 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
         _ command: @escaping Command<Value>
     ) throws -> Result<Value, StellarError> {
         if let fault, fault.milliseconds == 0 { inject(fault) }
-        var node = cluster.up[Int(cluster.draw() % UInt64(cluster.up.count))]
-        if isCoordinated, case .success(let name)? = wait(on: node, for: { await $1.activeNode() }) {
+        let nodes: [Int] = cluster.up.filter { !unreachable.contains($0) }
+        var node = nodes[Int(cluster.draw() % UInt64(nodes.count))]
+        if isCoordinated, case .success(let name)? = wait(on: node, for: { await $1.activeNode() }),
+            !unreachable.contains(cluster.index(of: name))
+        {
             node = cluster.index(of: name)
         }
         let result = wait(on: node, during: fault, for: command)
@@ -75,6 +80,17 @@ final class OperatorTerminal: @unchecked Sendable {  // why: one thread runs a s
         if text != nil, case .failure(let error)? = result { history.append("    \(error.message)") }
         guard let result else { throw Violation(text: "the command never ends") }
         return result
+    }
+
+    /// Compares the facts about the hosts with those of the closest model, and returns an indented line for each difference.
+    static func differences(of facts: [String], fromClosestOf models: [[String]]) -> String {
+        let found: Set<String> = Set(facts)
+        let expected: Set<String> =
+            models.map(Set.init).min { $0.symmetricDifference(found).count < $1.symmetricDifference(found).count } ?? []
+        let lines: [String] =
+            expected.subtracting(found).map { "expected: \($0)" }
+            + found.subtracting(expected).map { "found:    \($0)" }
+        return lines.sorted().map { "\n    \($0)" }.joined()
     }
 
     private func wait<Value: Sendable>(

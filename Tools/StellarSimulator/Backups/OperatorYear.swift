@@ -383,7 +383,11 @@ final class OperatorYear {
         let isTight = script == nil && random.chance(0.05)
         let skipsBackup = exchange(&mustSkipBackup, with: false) || script == nil && random.chance(0.03)
         for host in cluster.hosts { host.disk.isTight = isTight }
-        let (text, request) = restore.command(discardsCurrent: isTight, skipsBackup: skipsBackup)
+        let (text, request) = restore.command(
+            for: SimulatedShop.name,
+            discardsCurrent: isTight,
+            skipsBackup: skipsBackup
+        )
         let plan = Mutex<BackupRestoreSummary?>(nil)
         let undoBackup = Mutex<String?>(nil)
         let result = try terminal.run(text, fault: fault, isCoordinated: true) { _, backups in
@@ -462,17 +466,10 @@ final class OperatorYear {
 
     /// Compares the hosts with the closest model.
     private var differences: String {
-        let found = Set(shop.facts)
-        let expected =
-            models.map { Set($0.state.facts) }.min {
-                $0.symmetricDifference(found).count < $1.symmetricDifference(found).count
-            } ?? []
-        var lines =
-            expected.subtracting(found).map { "expected: \($0)" }
-            + found.subtracting(expected).map { "found:    \($0)" }
-        if shop.desired?.restore != nil { lines.append("found:    a restore holds the app") }
-        if let failure = shop.desired?.failure { lines.append("found:    a failed deploy: \(failure.reason)") }
-        return lines.sorted().map { "\n    \($0)" }.joined()
+        var text: String = OperatorTerminal.differences(of: shop.facts, fromClosestOf: models.map(\.state.facts))
+        if shop.desired?.restore != nil { text += "\n    found:    a restore holds the app" }
+        if let failure = shop.desired?.failure { text += "\n    found:    a failed deploy: \(failure.reason)" }
+        return text
     }
 
     // MARK: Choosing
@@ -495,16 +492,19 @@ final class OperatorYear {
 extension OperatorModel.Restore {
     fileprivate var volume: String? { if case .backup(_, let volume) = self { volume } else { nil } }
 
-    fileprivate func command(discardsCurrent: Bool, skipsBackup: Bool) -> (text: String, request: BackupRestoreRequest)
-    {
+    func command(
+        for app: String,
+        discardsCurrent: Bool,
+        skipsBackup: Bool
+    ) -> (text: String, request: BackupRestoreRequest) {
         var request = BackupRestoreRequest()
-        request.name = SimulatedShop.name
+        request.name = app
         request.undo = self == .undo
         request.beforeDeploy = self == .beforeDeploy
         request.discardCurrent = discardsCurrent
         request.noBackup = skipsBackup
-        var text = request.undo ? "backups restore shop --undo" : "rollback shop --with-data"
-        if case .replaced(let id) = self { (request.at, text) = (id, "backups restore shop --at \(id)") }
+        var text = request.undo ? "backups restore \(app) --undo" : "rollback \(app) --with-data"
+        if case .replaced(let id) = self { (request.at, text) = (id, "backups restore \(app) --at \(id)") }
         if case .backup(let id, let volume) = self {
             request.name += volume.map { ".\($0)" } ?? ""
             request.at = id ?? ""

@@ -202,7 +202,7 @@ private struct SimulatedDatabase: DumpTarget {
 }
 
 extension ByteBuffer {
-    fileprivate init(rows: [Int]) { self.init(string: rows.map { "\($0)\n" }.joined()) }
+    init(rows: [Int]) { self.init(string: rows.map { "\($0)\n" }.joined()) }
 
     fileprivate var rows: [Int] { String(buffer: self).split(separator: "\n").compactMap { Int($0) } }
 }

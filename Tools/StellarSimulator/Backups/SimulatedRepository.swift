@@ -14,6 +14,9 @@ final class SimulatedStorage: @unchecked Sendable {  // why: one thread runs a s
     var snapshots: [RepositorySnapshot] = []
     fileprivate var files: [String: [UInt8]] = [:]
     fileprivate var lastID = 0x1000_0000
+
+    /// Whether a snapshot has a volume with exactly these rows.
+    func has(rows: [Int]) -> Bool { files.values.contains(Array(ByteBuffer(rows: rows).readableBytesView)) }
 }
 
 /// Takes the place of restic on one node.

@@ -20,6 +20,8 @@ package struct DaemonScenario: Sendable {
         case backups
         /// A ``GrowingCluster`` instead of episodes. It adds the nodes itself.
         case growth
+        /// A ``SitesOperator`` instead of episodes. It adds the nodes itself.
+        case sites
     }
 
     /// The number of episodes in a ``Focus/rollouts`` scenario. They share one cluster startup and one final check.
@@ -57,11 +59,11 @@ package struct DaemonScenario: Sendable {
         // Salt the seed so that the random sequence differs from those of the gossip and store simulations.
         var random = SplitMix64(seed: seed ^ 0x4441_454D_4F4E)
         let count = Int.random(in: focus == .everything ? 2...5 : focus == .backups ? 2...3 : 2...4, using: &random)
-        nodes = focus == .growth ? 0 : count
+        nodes = focus == .growth || focus == .sites ? 0 : count
         var network = SimulatedNetwork()
         network.loss = [0, 0, 0.01, 0.05].randomElement(using: &random) ?? 0
         // Without a fault, each of the operator's commands must succeed.
-        if focus == .backups || focus == .growth { network.loss = 0 }
+        if focus == .backups || focus == .growth || focus == .sites { network.loss = 0 }
         network.latency = .microseconds(Int64.random(in: 50...5000, using: &random))
         network.jitter = .microseconds(Int64.random(in: 0...20_000, using: &random))
         self.network = network
@@ -70,7 +72,7 @@ package struct DaemonScenario: Sendable {
             case .everything:
                 (0..<Int.random(in: 1...3, using: &random)).map { _ in DaemonEpisode(nodes: count, using: &random) }
             case .rollouts: (0..<Self.shortEpisodes).map { _ in DaemonEpisode(shortOn: count, using: &random) }
-            case .volumes, .backups, .growth: []
+            case .volumes, .backups, .growth, .sites: []
             }
         self.random = random
     }
@@ -93,6 +95,7 @@ package struct DaemonScenario: Sendable {
         cluster.run(for: .seconds(2))
         if focus == .backups { OperatorYear(cluster, seed: random.next()).run() }
         if focus == .growth { GrowingCluster(cluster, seed: random.next()).run() }
+        if focus == .sites { SitesOperator(cluster, seed: random.next()).run() }
         if focus == .volumes {
             var schedules = VolumeSchedules(cluster, seed: random.next())
             while schedules.count < Self.volumeSchedules, cluster.ledger.violations.isEmpty {
@@ -127,7 +130,7 @@ package struct DaemonScenario: Sendable {
 extension DaemonScenario: CustomStringConvertible {
     /// A summary of the scenario, for failure reports.
     package var description: String {
-        guard focus != .growth else { return "seed \(seed): growth" }
+        guard nodes > 0 else { return "seed \(seed): \(focus)" }
         let steps = episodes.isEmpty ? "\(focus)" : episodes.map { "\($0)" }.joined(separator: "; ")
         return "seed \(seed): daemons on \(nodes) nodes, \(Int(network.loss * 100)) % loss; \(steps)"
     }
