@@ -43,11 +43,17 @@ final class SimulatedSites {
 
     func hasPower(_ site: String) -> Bool { nodes(at: site).contains(where: cluster.up.contains) }
 
-    func addNode(at site: String?) {
-        terminal.history.append("n\(cluster.count) joins " + (site.map { "at \($0)" } ?? "as the hub"))
+    func addNode(at site: String?) throws {
+        let name: String = "n\(cluster.count)"
+        let own: [String: String] = site.map { [Site.nodeLabel: $0] } ?? [:]
+        terminal.history.append("\(name) joins " + (site.map { "at \($0)" } ?? "as the hub"))
         labels.append(site)
-        cluster.add(Node(id: "n\(cluster.count)", labels: site.map { [Site.nodeLabel: $0] } ?? [:]))
-        cluster.run(for: .seconds(2))
+        cluster.add(Node(id: name, labels: Labels(own)))
+        _ = cluster.run(within: Self.settleLimit) { isSettled }
+        guard site != nil else { return }
+        // Unlike a daemon, simulated gossip soon forgets a dead node and its labels, so they must be in the store too.
+        try terminal.run(nil) { daemon, _ in try await daemon.apps.maintenance.label(name, setting: own, removing: []) }
+            .get()
     }
 
     /// Takes nodes out of the operator's reach. They can still reach each other.

@@ -13,6 +13,8 @@ enum SiteAction {
         case storageDown
         /// The link works for a few seconds, and fails once more.
         case flappingLink
+        /// The daemon of any reachable node crashes after a few seconds.
+        case crash
     }
 
     /// Deploys a new version to all sites. It fails at those that are `broken`.

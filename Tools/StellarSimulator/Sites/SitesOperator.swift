@@ -7,6 +7,7 @@ import StellarOrchestrator
 import StellarState
 import StellarSystem
 import SwiftProtobuf
+import Synchronization
 
 /// Runs one project at several sites that go offline, and compares each site with a ``SiteModel`` after every command.
 ///
@@ -85,8 +86,8 @@ final class SitesOperator {
 
     private func setUp() throws {
         terminal.history.append("the migration is a \(till)")
-        world.addNode(at: nil)
-        for site in sites + (script != nil || random.oneIn(2) ? [sites[0]] : []) { world.addNode(at: site) }
+        try world.addNode(at: nil)
+        for site in sites + (script != nil || random.oneIn(2) ? [sites[0]] : []) { try world.addNode(at: site) }
         try settle()
         try require("backups setup") { _, backups in
             _ = try await backups.setUp(.with { $0.storage.url = Self.location })
@@ -214,8 +215,8 @@ final class SitesOperator {
 
     private func reconnect(_ site: String, _ trouble: SiteAction.Trouble?) throws {
         let nodes: [Int] = world.nodes(at: site)
+        let time: Duration = .milliseconds(Int.random(in: 500...12_000, using: &random))
         if trouble == .flappingLink {
-            let time: Duration = .milliseconds(Int.random(in: 500...12_000, using: &random))
             terminal.history.append("\(site) is back for \(time)")
             world.reconnect(nodes)
             world.cluster.run(for: time)
@@ -225,6 +226,14 @@ final class SitesOperator {
         terminal.history.append("\(site) is back" + (trouble == .storageDown ? " [the storage is down]" : ""))
         storage.isDown = trouble == .storageDown
         world.reconnect(nodes)
+        if trouble == .crash {
+            let node: Int = random.pick([0] + nodes)
+            terminal.history.append("the daemon of n\(node) crashes after \(time)")
+            world.cluster.run(for: time)
+            world.cluster.crash(node)
+            world.cluster.run(for: .milliseconds(300))
+            world.cluster.restart(node)
+        }
         let hasChange: Bool = model(of: site).waitingChange != nil
         let state: SiteModel.Storage = trouble.map { $0 == .storageDown ? .down : .unreliable } ?? .up
         try catchUp(site, storage: state) { hasChange && world.desired(at: site)?.failure != nil }
@@ -346,15 +355,24 @@ final class SitesOperator {
         end(world.cluster)
         world = SimulatedSites(world.cluster.successor())
         terminal.history = history
-        world.addNode(at: first)
-        try require("cluster init --restore") { _, backups in
+        try world.addNode(at: first)
+        let advice: [String] = try terminal.run("cluster init --restore") { _, backups in
+            let awaited: Mutex<[String]> = Mutex([])
             let request: BackupRestoreClusterRequest = .with {
                 $0.storage.url = Self.location
                 $0.allowPublicPorts = true
             }
-            try await backups.context.restoreCluster(request, by: .admin) { _ in }
-        }
+            try await backups.context.restoreCluster(request, by: .admin) { event in
+                awaited.withLock { $0 += event.awaitedSites }
+            }
+            return awaited.withLock { $0 }
+        }.get()
+        terminal.history += advice.map { "    \($0)" }
+        let remedies: [[String]] = advice.flatMap(Remedy.all).map(\.arguments)
         for site in sites {
+            guard remedies.contains(["backups", "restore", SimulatedTill.app(at: site)]) == (site != first) else {
+                throw Violation(text: "the result should name the restore of each site that has no node, and no other")
+            }
             guard let target = model(of: site).target(of: .backup(id: nil, volume: nil)) else {
                 throw Violation(text: "the model cannot predict the restore of \(site)")
             }
@@ -364,8 +382,11 @@ final class SitesOperator {
     }
 
     private func rebuild(_ site: String) throws {
-        world.addNode(at: site)
+        try world.addNode(at: site)
         try settle()
+        let app: App = till.app(project, at: site)
+        let early: Answer = try send("deploy --site \(site)") { daemon, _ in try await daemon.apps.create(app) { _ in } }
+        guard early == .failed else { throw Violation(text: "\(site) was deployed without its data") }
         guard try request(.backup(id: nil, volume: nil), at: site) else {
             throw Violation(text: "that command should have worked")
         }
