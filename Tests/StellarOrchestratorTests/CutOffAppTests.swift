@@ -54,4 +54,104 @@ struct CutOffAppTests {
             }
         }
     }
+
+    /// Deploys version 1 with a volume and a secret, turns backups on, and cuts the site off.
+    private func withOfflineSite(
+        _ body: (_ nodes: FakeNodes, _ hub: FakeNodes.Member, _ site: FakeNodes.Member) async throws -> Void
+    ) async throws {
+        try await FakeNodes.with(["n1", "n2"], labels: ["n2": [Site.nodeLabel: "berlin"]]) { nodes in
+            let (hub, site) = (try nodes["n1"], try nodes["n2"])
+            _ = try await hub.apps.secrets.set("key", of: "shop-berlin", to: [1], replaces: true, by: .admin)
+            try await hub.apps.create(till("1")) { _ in }
+            let location = BackupLocation(url: "/mnt/backups", password: "secret", credentials: [:])
+            try await hub.apps.context.store.write([
+                Tables.backupSettings.put(BackupSettings(location: location, series: 1), at: .only)
+            ])
+            try await nodes.exchangeAll()
+            nodes.takeDown("n2")
+            try await body(nodes, hub, site)
+        }
+    }
+
+    private func till(_ version: String, isBroken: Bool = false) -> App {
+        var app = app(version)
+        app.services[0].volumes = [Volume(name: "data", destination: "/data")]
+        app.services[0].secrets = [SecretFile(name: "key")]
+        if isBroken { app.services[0].process.env = ["BAD=1"] }
+        return app
+    }
+
+    private func expectWaiting(_ command: AppCommand, at hub: FakeNodes.Member) async {
+        let error = await failure { try await hub.apps.commands.run(command) { _ in } }
+        #expect((error as? AppError)?.outcome == .waitingForNode, "\(String(describing: error))")
+    }
+
+    private func reconnect(_ nodes: FakeNodes) async throws -> DesiredApp? {
+        nodes.bringBack("n2")
+        let cache = try nodes["n1"].reconciler.cache
+        try await eventually("the rollout has ended") {
+            try await nodes.exchangeAll()
+            return cache.current.apps["shop-berlin"]?.rollout == nil
+        }
+        return cache.current.apps["shop-berlin"]
+    }
+
+    @Test(arguments: [true, false]) func theBackupComesFirstWhenTheSiteIsBack(succeeds: Bool) async throws {
+        try await withOfflineSite { nodes, hub, site in
+            let seen = Mutex<[[String]]>([])
+            for node in [hub, site] {
+                node.apps.context.backUpApps { _, _ in
+                    seen.withLock { $0.append(tags(on: site)) }
+                    guard succeeds else { throw StellarError(.unavailable, "nas.example is down") }
+                    return "b1"
+                }
+            }
+            // The second deploy has the image of the first, which has not run yet.
+            await expectWaiting(.deploy(till("2")), at: hub)
+            var again = till("2")
+            again.services[0].process.env = ["A=1"]
+            await expectWaiting(.deploy(again), at: hub)
+            #expect(seen.withLock { $0.isEmpty })
+            let starts = site.host.starts.count
+
+            let desired = try await reconnect(nodes)
+            #expect(Set(seen.withLock { $0 }) == [["1"]])
+            #expect(tags(on: site) == [succeeds ? "2" : "1"] && desired?.deployBackup == (succeeds ? "b1" : nil))
+            guard !succeeds else { return }
+            let failure = try #require(desired?.failure)
+            #expect(failure.ending == .rolledBack && site.host.starts.count == starts)
+            #expect(failure.reason.contains("its backup failed") && !failure.reason.contains("nas.example"))
+        }
+    }
+
+    @Test(arguments: [true, false]) func aSecretFailsOnlyWithTheCommandThatSetsIt(isInherited: Bool) async throws {
+        try await withOfflineSite { nodes, hub, site in
+            site.host.badVariables = ["BAD=1"]
+            if isInherited {
+                let change = try await hub.apps.secrets.set(
+                    "key",
+                    of: "shop-berlin",
+                    to: [2],
+                    replaces: true,
+                    by: .admin
+                )
+                await expectWaiting(try #require(change), at: hub)
+            }
+            for version in ["2", "3"] {
+                var request = ChangeRequest(.deploy(till(version, isBroken: true)), by: .admin)
+                request.backsUp = false
+                request.secrets.values = ["key": [2]]
+                _ = await failure { try await hub.apps.commands.run(request) { _ in } }
+            }
+            try await expectEqual(reconnect(nodes)?.failure?.ending, .rolledBack)
+            let values = site.host.containers.values.filter(\.isRunning).map {
+                site.apps.context.store.secret(
+                    "key",
+                    version: $0.service.secretVersions["key"] ?? "",
+                    of: "shop-berlin"
+                )
+            }
+            #expect(tags(on: site) == ["1"] && values.map { $0?.bytes } == [[isInherited ? 2 : 1]])
+        }
+    }
 }

@@ -224,12 +224,19 @@ import Testing
         try expectEmpty(state.nextBatch(PlacementInput(nodes: nodes)).outdatedReplicas)
     }
 
-    @Test func oversizedAppUpdatesAllAtOnce() throws {
+    @Test func anAppThatIsTooLargeForARollingUpdateIsRefused() throws {
         func large(_ version: String) -> App {
             app(3, version) { $0.process.env = (0..<150).map { "V\($0)=" + String(repeating: "x", count: 4000) } }
         }
         let (before, input) = (try desired(large("v1")), PlacementInput(nodes: nodes))
-        try expectNil(firstBatch(of: large("v2"), from: before, input).rollout)
+        let error = #expect(throws: AppError.self) { try firstBatch(of: large("v2"), from: before, input) }
+        #expect(error?.code == .invalidArgument && error?.message.contains("`sctl stop shop`") == true)
+        // The advice works, and a rollback is never refused.
+        let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 0, isRestricted: false)
+        let stopped = try #require(try AppCommand.stop("shop").apply(to: before, with: inputs))
+        try expectEqual(firstBatch(of: large("v2"), from: stopped, input).release.app, large("v2"))
+        let back = AppCommand.rollback(Release(app: large("v0")))
+        try expectEqual(ChangePlan(for: back, from: before, with: inputs) { _ in nil }.first?.app, large("v0"))
         try expectNotNil(firstBatch(of: app(3, "v2"), from: before, input).rollout)
     }
 

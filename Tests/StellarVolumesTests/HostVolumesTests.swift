@@ -26,6 +26,8 @@ import Testing
 
         func containers(filters: [String]) -> [ContainerInfo] { [] }
         func delete(_ id: String) {}
+        func blobs(ofImage name: String) -> [Descriptor]? { nil }
+        func readBlob(_ digest: ContentDigest, from offset: Int64, _ sink: (Data) async throws -> Void) {}
         func freezeWatchdog(for id: String) -> FreezeWatchdog? { nil }
         func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result {
             try await body()

@@ -79,6 +79,9 @@ extension BackupCatalog.Backup {
         size = all.reduce(0) { $0 &+ $1.size }
     }
 
+    /// Whether it was meant to have only the volumes that a deploy of the user's own image might migrate.
+    var isOfSomeVolumes: Bool { scope != nil && apps.isEmpty && missing.isEmpty }
+
     /// The volumes, dumps and host paths.
     var contents: [BackupPart] {
         func parts<Key>(_ sizes: [Key: UInt64], kind: String) -> [BackupPart] {

@@ -48,11 +48,12 @@ package final class BackupCoordinator: Sendable {
     package init(context: BackupContext) {
         self.context = context
         retirement = RetirementWatch(context: context)
-        context.apps.context.backUpApps { [weak self] app, note in
+        context.apps.context.backUpApps { [weak self] scope, note in
             guard let self else { throw CancellationError() }
             // The user who deploys gets no access to the backup, so the deploy role is enough.
             return try await backUp(
-                app: app,
+                app: scope.app,
+                only: scope.volumes,
                 by: .daemon,
                 report: { _ in },
                 onWait: { note("\(Self.waitingForDeletion).") }
@@ -193,9 +194,10 @@ package final class BackupCoordinator: Sendable {
         }
     }
 
-    /// Backs up one app. Throws unless all of it was saved.
+    /// Backs up one app, or only some of its volumes. Throws unless all of that was saved.
     private func backUp(
         app: String,
+        only volumes: [VolumeID]? = nil,
         by requester: Requester,
         report: @escaping BackupReporter,
         onWait: () -> Void
@@ -209,7 +211,13 @@ package final class BackupCoordinator: Sendable {
             // A deletion can also begin between two parts of the backup.
             return try await session.waitingForLock(onWait: onWait) {
                 try await session.repository.testWriting()
-                return try await makeBackup(of: app, with: context.settings(), by: requester, report: report)
+                return try await makeBackup(
+                    of: app,
+                    only: volumes,
+                    with: context.settings(),
+                    by: requester,
+                    report: report
+                )
             }
         }
     }
@@ -235,6 +243,7 @@ package final class BackupCoordinator: Sendable {
     /// Backs up one app, or with nil the cluster. Throws unless every part succeeded.
     private func makeBackup(
         of app: String?,
+        only volumes: [VolumeID]? = nil,
         with settings: BackupSettings,
         by requester: Requester,
         mayRepeat: Bool = true,
@@ -244,6 +253,7 @@ package final class BackupCoordinator: Sendable {
         let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
         var run = try await BackupRun(
             of: app,
+            only: volumes,
             in: session,
             series: settings.series,
             after: catalog,
@@ -254,7 +264,14 @@ package final class BackupCoordinator: Sendable {
         await context.recordVolumes(of: backup, dumps: run.dumps, at: settings.location, after: catalog)
         if run.isOutdated, mayRepeat {
             session.step("Backing up again, because an app was deployed meanwhile")
-            return try await makeBackup(of: app, with: settings, by: requester, mayRepeat: false, report: report)
+            return try await makeBackup(
+                of: app,
+                only: volumes,
+                with: settings,
+                by: requester,
+                mayRepeat: false,
+                report: report
+            )
         }
         guard backup.missing.isEmpty else {
             report(.with { $0.backup = backup.info })

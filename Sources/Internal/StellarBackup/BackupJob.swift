@@ -175,7 +175,7 @@ struct BackupWorker {
 
     /// Fails an app whose saved data may have been migrated for a newer version than the manifest has.
     private mutating func checkUnchanged(_ app: String, since initial: DesiredApp?) {
-        guard let current = context.reconciler.cache.current.apps[app],
+        guard let current = context.reconciler.cache.current.apps[app]?.unprepared,
             current.restore != nil || initial?.hasSameVersion(as: current) != true
         else { return }
         result.isOutdated = true

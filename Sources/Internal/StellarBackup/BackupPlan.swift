@@ -46,6 +46,12 @@ struct BackupPlan: Sendable {
         }
     }
 
+    /// Leaves out everything but these volumes, and the dumps that take their place.
+    mutating func limit(to volumes: [VolumeID]) {
+        volumeGroups = volumeGroups.compactMap { $0.filter(volumes.contains).nonEmpty }
+        dumps.removeAll { $0.replaces?.contains(where: volumes.contains) != true }
+    }
+
     /// The paths that the services leave out of each volume.
     static func exclusions(in volumes: some Sequence<VolumeID>, of app: App?) -> [VolumeID: [String]] {
         volumes.reduce(into: [:]) { result, volume in

@@ -45,9 +45,11 @@ struct BackupRun {
 
     /// - Parameters:
     ///   - scope: the only app to back up.
+    ///   - volumes: the only volumes of that app to back up. The backup then does not list the app, and has no images.
     ///   - restoring: the apps whose data is about to be replaced.
     init(
         of scope: String?,
+        only volumes: [VolumeID]? = nil,
         in session: BackupSession,
         series: Int64,
         after catalog: BackupCatalog,
@@ -61,14 +63,15 @@ struct BackupRun {
             throw StellarError(.notFound, "app \(quoted(scope)) not found (see: \(Remedy("ls")))")
         }
         state = try await ClusterState(of: context)
-        apps = Set(plans.map(\.app))
+        apps = volumes == nil ? Set(plans.map(\.app)) : []
         backup.omitted = plans.flatMap(\.plan.notCovered)
         // New apps and those that failed last time go last, so that even many slow ones cannot delay the others.
         let proven = catalog.backups.last { $0.scope == nil }?.apps ?? []
-        var first: [BackupJob] = [.images(of: scope, state)]
+        var first: [BackupJob] = volumes == nil ? [.images(of: scope, state)] : []
         var last: [BackupJob] =
             scope == nil ? context.cluster.store.backupPreferences.hostPaths.map(BackupJob.hostPath) : []
         for (app, desired, var plan) in plans {
+            if let volumes { plan.limit(to: volumes) }
             if restoring.contains(app) { plan.obstacle = "it is being restored" }
             if proven.contains(app) {
                 first.append(.app(app, desired, plan))
@@ -165,7 +168,7 @@ extension BackupContext {
     fileprivate func plans(of scope: String?) -> [(app: String, desired: DesiredApp?, plan: BackupPlan)] {
         let cache = reconciler.cache
         let volumes = cache.volumeCatalog()
-        let apps = cache.current.apps
+        let apps = cache.current.apps.mapValues(\.unprepared)
         let hostPaths = scope == nil ? cluster.store.backupPreferences.hostPaths : []
         let names = Set(apps.keys).union(volumes.volumes.filter(volumes.exists).map(\.app))
         return names.filter { scope == nil || $0 == scope }.sorted().map {

@@ -204,7 +204,9 @@ extension ClusterSnapshot {
         lostDeploys += history.lost(in: desired).prefix(1)
         lostRemovals[app] = AppRemoval.lost(in: desired, store: store).last?.origin
         if let ending = desired.failure?.ending {
-            let time = history.revisions.first?.time ?? 0
+            // A deploy that has waited for an offline site fails long after its command.
+            let ended: Int64? = store.records(of: app)?.version.status?.time
+            let time = max(history.revisions.first?.time ?? 0, ended ?? 0)
             failedDeploys.append(FailedDeploy(app: app, isStopped: ending == .stopped, time: time))
         }
     }

@@ -146,7 +146,10 @@ struct AppWriter {
             time: context.clock.unixSeconds
         )
         if let previous, next.hasSucceeded {
-            related += recordSecrets(in: &next, since: previous.rollbackTarget ?? previous.release)
+            related += recordSecrets(of: next.release, in: &next, since: previous.rollbackTarget ?? previous.release)
+        } else if let old = previous?.rollbackTarget, let kept = next.rollbackTarget, kept.id == old.id {
+            // These values stay whether or not this command succeeds.
+            related += recordSecrets(of: kept, in: &next, since: old)
         }
         guard command.scope == .sequel, let records else {
             let confirmation = next.rollout == nil ? [Tables.confirmed.put(next, at: name)] : []
@@ -156,11 +159,13 @@ struct AppWriter {
         return [Tables.rollouts.put(next, at: records.statusKey.continued(by: start))] + related
     }
 
-    /// Makes an override of each secret that has another version than in `earlier`. Only a value that has worked becomes one.
-    private func recordSecrets(in desired: inout DesiredApp, since earlier: Release) -> [StoreChange] {
+    /// Makes an override of each secret that has another version in `later` than in `earlier`. A value becomes one when no
+    /// failure can take it back any more.
+    private func recordSecrets(of later: Release, in desired: inout DesiredApp, since earlier: Release) -> [StoreChange]
+    {
         let (name, old) = (desired.name, earlier.app.secretVersions)
         let stamp = desired.stamp(notBefore: context.nextStamp(of: name))
-        let changed = desired.release.app.secretVersions.sorted(by: <).filter { old[$0.key] ?? $0.value != $0.value }
+        let changed = later.app.secretVersions.sorted(by: <).filter { old[$0.key] ?? $0.value != $0.value }
         return changed.map {
             let override = Override(.secret(name: $0.key, version: $0.value), stamp: stamp)
             desired.overrides[override.change.subject] = override
@@ -190,7 +195,7 @@ struct AppWriter {
         var desired = desired
         var changes = claimNewVolumes(of: &desired, isCommand: false)
         if isWatched, desired.hasSucceeded, let replaced = previous?.rollbackTarget {
-            changes += recordSecrets(in: &desired, since: replaced)
+            changes += recordSecrets(of: desired.release, in: &desired, since: replaced)
         }
         changes.append(Tables.rollouts.put(desired, at: key))
         if key.rank == .reported, desired.hasSucceeded, key.sequel == nil {

@@ -9,6 +9,8 @@ package struct SeedBase: Sendable {
     package var isWritten = false
     /// The choice that the cluster remembers.
     package var untracked: UntrackedFiles?
+    /// Whether the volume's node is offline, so that its current seed is unknown.
+    package var isOffline: Bool = false
 
     package init() {}
 }

@@ -1,3 +1,4 @@
+package import FoundationEssentials
 package import Logging
 package import NIOCore
 package import StellarAgent
@@ -117,6 +118,18 @@ package struct HostVolumes: VolumeBackend {
         guard applied != seed else { return [] }
         let users = try await mounting([volume])
         return try await blocking(evenIfCancelled: true) { try seeds.apply(seed, policy, containers: users) }
+    }
+
+    package func has(seed: String, in volume: VolumeID) async throws -> Bool {
+        try await blocking(evenIfCancelled: true) { SeedStore(of: volume, in: folders).has(seed) }
+    }
+
+    package func add(_ seed: StoredSeed) async throws {
+        try await StoredSeedReader(seed: seed, folders: folders, images: containers).run()
+    }
+
+    package func untrackedFiles(in volume: VolumeID) async throws -> UntrackedFiles? {
+        try await blocking(evenIfCancelled: true) { SeedStore(of: volume, in: folders).untrackedFiles }
     }
 
     package func isUnchanged(_ volume: VolumeID) async throws -> Bool {
@@ -272,6 +285,8 @@ package protocol VolumeContainers: Sendable {
     func delete(_ id: String) async throws
     func freezeWatchdog(for id: String) async throws -> FreezeWatchdog?
     func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result
+    func blobs(ofImage name: String) async throws -> [Descriptor]?
+    func readBlob(_ digest: ContentDigest, from offset: Int64, _ sink: (Data) async throws -> Void) async throws
 }
 
 extension ContainerRuntime: VolumeContainers {}

@@ -35,7 +35,8 @@ public struct DeployOptions: Sendable {
     /// Lets a replica start on a new volume although an existing one would no longer be used.
     public var allowsEmptyVolumes: Bool
     /// Whether to back up the app first, and to refuse the deploy if that fails. With nil, the app is backed up if the
-    /// cluster makes backups and a service with a volume gets a new image from a registry.
+    /// cluster makes backups and a service with a volume gets a new image from a registry. A service that must stop first for
+    /// a new image of your own gets a backup of only its volumes, whose failure is a warning.
     public var backsUp: Bool?
     /// What to do if a mounted file has changed on both sides; nil asks.
     public var onConflict: ConflictResolution?

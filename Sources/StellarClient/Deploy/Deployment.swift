@@ -26,6 +26,7 @@ public struct Deployment: Sendable {
     private var copies: [String: String]
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
+    private var storedSeeds: [ApplicationStoredSeed] = []
     /// Whether the cluster has checked the request during the preparation.
     private var isChecked = false
     /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
@@ -53,6 +54,11 @@ public struct Deployment: Sendable {
     var prompts: (any DeployPrompts)? {
         get { options.prompts }
         set { answers.options.prompts = newValue }
+    }
+
+    var onConflict: ConflictResolution? {
+        get { options.onConflict }
+        set { answers.options.onConflict = newValue }
     }
 
     private var options: DeployOptions { answers.options }
@@ -361,16 +367,18 @@ public struct Deployment: Sendable {
         var plan = ApplicationPlanRequest()
         plan.create = request
         plan.emptySecrets = plan.create.secrets.filter { Secret.isBlank($0.value) }.keys.sorted()
-        plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
+        // A site gets a new deploy ID only if its plan has a change, which may be the value of a secret.
+        if spec.app.site == nil { plan.create.secrets = plan.create.secrets.mapValues { _ in .init() } }
         plan.beforeImport = isBeforeImport
         return try await client.query { try await $0.application.plan(plan) }
     }
 
-    /// The API request for this deploy. A dry run sends the same one, without the values of secrets.
+    /// The API request for this deploy. A dry run sends the same one.
     private var request: ApplicationCreateRequest {
         var request = ApplicationCreateRequest(spec)
         request.files = project?.files ?? []
         request.secrets = project?.secrets ?? [:]
+        request.storedSeeds = storedSeeds
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
         request.pull = selection.pulls
         request.onlyServices = selection.services?.sorted() ?? []
@@ -398,8 +406,14 @@ public struct Deployment: Sendable {
         guard let pending = seeds, !isBeforeImport else { return }
         if pending.createsVolumes, options.builder == nil { try await checkImagesArePushed() }
         let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
-        try await client.call {
-            try await pending.upload(for: spec.app, on: nodes, $0, progress: Self.report(to: progress))
+        storedSeeds = try await client.call {
+            try await pending.upload(
+                for: spec.app,
+                on: nodes,
+                onConflict: onConflict,
+                $0,
+                progress: Self.report(to: progress)
+            )
         }
         seeds = nil
     }

@@ -33,7 +33,7 @@ struct VolumeSeeds: Sendable {
     /// Gets a mount's source, and the bytes that have been sent of its total.
     typealias Progress = @Sendable (_ source: String, _ sent: UInt64, _ total: UInt64) async -> Void
 
-    private struct Seed {
+    struct Seed {
         var id: VolumeID
         var source: String
         var local: LocalSeed
@@ -46,6 +46,8 @@ struct VolumeSeeds: Sendable {
         /// nil if there is nothing to upload.
         var action: VolumeSeedAction?
         var isNew = true
+        /// Whether the volume's node is offline, so that the seed must wait in the cluster.
+        var isOffline: Bool = false
 
         func selection(from base: SeedBase, _ choice: UntrackedFiles?) -> SeedSelection {
             SeedSelection(local, git: git, base: base, choice: choice, requested: requested)
@@ -73,6 +75,8 @@ struct VolumeSeeds: Sendable {
     private static let chunkSize = 256 << 10
 
     private var seeds: [Seed] = []
+    /// A site may be offline for days, and is never left out for that.
+    private let isOfSite: Bool
 
     var isEmpty: Bool { seeds.isEmpty }
 
@@ -82,6 +86,7 @@ struct VolumeSeeds: Sendable {
     ///   - untracked: The user's choices, by the paths of their mounts. A path inside a mount can only be sent once.
     ///   - cacheDirectory: Where to remember the hashes of large directories.
     init(_ project: ComposeProject, untracked: [String: UntrackedFiles], cacheDirectory: String? = nil) throws {
+        isOfSite = project.app.site != nil
         func absolute(_ path: String) -> String { LexicalPath.absolute(path, in: project.directory) }
         // An exported app names seeds that the cluster has, and may be deployed from any directory.
         let volumes = project.app.seededVolumes.filter(\.value.seed.isEmpty)
@@ -169,20 +174,23 @@ struct VolumeSeeds: Sendable {
                 continue
             }
             var base = SeedBase()
+            // The rest of the app can be deployed without the node, unless that would leave out a change to the source.
+            func isSourceUnchanged() -> Bool {
+                let source = seed.selection(from: SeedBase(), seed.untracked ?? base.untracked).manifest
+                return source.entries.allSatisfy { $0.kind == .directory }
+                    || [source.digest, seed.local.manifest.digest].contains(seed.digest)
+            }
             do {
-                if !seed.isNew { base = try await api.seedBase(of: seed.id, deployed: seed.digest) }
-            } catch let error as RPCError where error.code == .unavailable {
-                // The rest of the app can be deployed, unless that would leave out a change to the source.
-                let source = seed.selection(from: base, seed.untracked).manifest
-                guard
-                    source.entries.allSatisfy({ $0.kind == .directory })
-                        || [source.digest, seed.local.manifest.digest].contains(seed.digest)
-                else {
-                    throw error
+                if !seed.isNew {
+                    base = try await api.seedBase(of: seed.id, deployed: seed.digest, acceptsOffline: isOfSite)
                 }
+            } catch let error as RPCError where error.code == .unavailable {
+                guard isSourceUnchanged() else { throw error }
                 await prompts.warn("\(seed.source) stays as it is in the cluster: \(error.message)")
                 continue
             }
+            if base.isOffline, !seed.digest.isEmpty, isSourceUnchanged() { continue }
+            seed.isOffline = base.isOffline
             try await Self.compare(&seed, with: base, api, prompts: &prompts)
         }
     }
@@ -204,7 +212,7 @@ struct VolumeSeeds: Sendable {
         if seed.isMountedWritable, !base.isWritten, seed.untracked != .never, seed.manifest.size > 0 {
             await prompts.advise("If the app never writes to \(seed.source), add :ro, so that it needs no volume")
         }
-        guard !seed.isNew else { return prompts.addUpload(of: seed.manifest.size, from: seed.source) }
+        guard !seed.isNew, !seed.isOffline else { return prompts.addUpload(of: seed.manifest.size, from: seed.source) }
         if let old = base.manifest, old.digest == seed.digest {
             let tracksSameFiles = old.entries.map(\.isTracked) == seed.manifest.entries.map(\.isTracked)
             if tracksSameFiles, seed.untracked == base.untracked { seed.action = nil }
@@ -310,14 +318,35 @@ struct VolumeSeeds: Sendable {
     var createsVolumes: Bool { seeds.contains(where: \.isNew) }
 
     /// Creates the new volumes on the `nodes` of their replicas, and uploads the seeds.
-    func upload(for app: App, on nodes: [ContainerID: String], _ api: APIClient, progress: Progress) async throws {
-        for seed in seeds where seed.isNew {
+    ///
+    /// - Parameter onConflict: The user's choice for conflicts that only an offline node can find.
+    /// - Returns: The seeds that wait in the cluster for an offline node.
+    func upload(
+        for app: App,
+        on nodes: [ContainerID: String],
+        onConflict: ConflictResolution?,
+        _ api: APIClient,
+        progress: @escaping Progress
+    ) async throws -> [ApplicationStoredSeed] {
+        var seeds: [Seed] = seeds
+        for (index, seed) in seeds.enumerated() where seed.isNew {
             let node = app.node(for: seed.id, among: nodes) ?? ""
-            _ = try await api.volumes.create(.with { ($0.name, $0.node) = ("\(seed.id)", node) })
+            do {
+                _ = try await api.volumes.create(.with { ($0.name, $0.node) = ("\(seed.id)", node) })
+            } catch let error as RPCError where error.code == .unavailable && isOfSite {
+                seeds[index].isOffline = true
+            }
         }
+        var stored: [ApplicationStoredSeed] = []
         for seed in seeds {
-            if let action = seed.action { _ = try await Self.send(seed, action, api, progress: progress) }
+            guard let action = seed.action else { continue }
+            if seed.isOffline {
+                stored.append(try await seed.store(onConflict: onConflict, api, progress: progress))
+            } else {
+                _ = try await Self.send(seed, action, api, progress: progress)
+            }
         }
+        return stored
     }
 
     /// - Returns: nil if the node has compared nothing.
@@ -455,9 +484,10 @@ extension LocalSeed {
 
 extension APIClient {
     /// - Parameter deployed: The seed that the deployed app names.
-    /// - Throws: `RPCError` with Unavailable if the volume's node is down.
-    func seedBase(of volume: VolumeID, deployed: String) async throws -> SeedBase {
+    /// - Throws: `RPCError` with Unavailable if the volume's node is down, unless `acceptsOffline` is set.
+    func seedBase(of volume: VolumeID, deployed: String, acceptsOffline: Bool = false) async throws -> SeedBase {
         var request = VolumeSeedRequest()
+        request.start.acceptsOffline = acceptsOffline
         request.start.name = "\(volume)"
         request.start.digest = deployed
         request.start.action = .describe
@@ -472,7 +502,8 @@ extension APIClient {
             }
             guard let state else { throw RPCError(.unavailable, "the node of volume \(volume) did not describe it") }
             var base = SeedBase()
-            base.manifest = SeedManifest(encoded: bytes)
+            base.manifest = state.offline ? nil : SeedManifest(encoded: bytes)
+            base.isOffline = state.offline
             base.isWritten = state.written
             base.untracked = [.never, .always].first { $0.rawValue == state.untracked }
             return base

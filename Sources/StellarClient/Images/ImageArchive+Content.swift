@@ -6,9 +6,22 @@ import SwiftProtobuf
 
 extension ImageArchive {
     /// Makes an image with one layer of a project's read-only files, for nodes of any architecture. Blocking.
-    init(content files: LocalSeed) throws {
+    init(content files: LocalSeed) throws { self.init(layer: try Self.layer(of: files)) }
+
+    /// Makes the image of an `ApplicationStoredSeed`, which has some of the local files. Blocking.
+    init(seed manifest: SeedManifest, from files: LocalSeed) throws {
+        let (archive, listing): (TemporaryFile, [UInt8]) = (try TemporaryFile(), manifest.encoded)
+        var whole: SeedManifest.Entry = SeedManifest.Entry(path: [], kind: .file, mode: 0o600)
+        whole.size = UInt64(listing.count) + manifest.size
+        try archive.append(Self.headers(of: whole, named: Array(Mount.contentName.utf8)) + listing)
+        for entry in manifest.entries where entry.size > 0 { try Self.append(entry, of: files, to: archive) }
+        try archive.append(Self.padding(after: Int(whole.size)) + Array(repeating: 0, count: 2 * Self.blockSize))
+        self.init(layer: try archive.mapped())
+    }
+
+    private init(layer bytes: Data) {
         self.init()
-        let layer = add(Layer(bytes: try Self.layer(of: files)), diffID: nil)
+        let layer = add(Layer(bytes: bytes), diffID: nil)
         let manifests = ["amd64", "arm64"].map { architecture in
             let platform = #""os":"linux","architecture":"\#(architecture)""#
             let settings = #"{\#(platform),"rootfs":{"type":"layers","diff_ids":["\#(layer.digest)"]}}"#
@@ -31,16 +44,18 @@ extension ImageArchive {
             let name = Array(Mount.contentName.utf8) + (files.isFile ? [] : "/".utf8 + entry.path)
             try archive.append(headers(of: entry, named: name))
             guard entry.size > 0 else { continue }
-            guard
-                try Digest.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try archive.append($0) })
-                    == entry.content
-            else {
-                throw StellarError(.aborted, "\(entry.displayPath) changed during the upload; try again")
-            }
+            try append(entry, of: files, to: archive)
             try archive.append(padding(after: Int(entry.size)))
         }
         try archive.append(Array(repeating: 0, count: 2 * blockSize))
         return try archive.mapped()
+    }
+
+    private static func append(_ entry: SeedManifest.Entry, of files: LocalSeed, to archive: TemporaryFile) throws {
+        let hash = try Digest.hash(ofFile: files.open(entry), size: entry.size, copyingTo: { try archive.append($0) })
+        guard hash == entry.content else {
+            throw StellarError(.aborted, "\(entry.displayPath) changed during the upload; try again")
+        }
     }
 
     /// An entry's headers in GNU's format, which allows long names and large files (GNU tar manual, "Tar Internals").

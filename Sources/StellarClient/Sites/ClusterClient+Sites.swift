@@ -2,6 +2,7 @@ import StellarAPI
 public import StellarCompose
 public import StellarCore
 import StellarPlatform
+import SwiftProtobuf
 
 extension ClusterClient {
     /// Receives the progress of a change to several sites.
@@ -48,11 +49,15 @@ extension ClusterClient {
     /// Get the sites from ``sites(of:)``.
     public func plan(rollingBackDeploy deploy: String, at sites: [Site]) async -> [(site: Site, plan: DeployPlan)] {
         let running = sites.filter { $0.deploy == deploy }
-        return await running.mapConcurrently { site in (try? await plan(rollingBack: site.app)).map { (site, $0) } }
-            .compactMap(\.self)
+        return await running.mapConcurrently { site in
+            let request: ApplicationPlanRequest = .with { ($0.rollback.name, $0.rollback.deploy) = (site.app, deploy) }
+            return (try? await query { try await $0.application.plan(request) }).map { (site, DeployPlan($0)) }
+        }.compactMap(\.self)
     }
 
     /// Undoes one deploy at the sites that run it or wait for it. The others stay as they are, so this can be repeated.
+    ///
+    /// Secrets keep their values, unless those are all that the deploy changed.
     ///
     /// - Parameters:
     ///   - deploy: See ``SitesResult/deploy``.
@@ -75,8 +80,11 @@ extension ClusterClient {
             guard site.deploy == deploy else {
                 return SiteResult(site, .unchanged, reason: site.deploy.map { "it has the deploy \($0)" })
             }
-            return await SiteResult(changing: site, from: nil, progress: progress) {
-                try await rollBack(site.app, allowingMigratedData: allowingMigratedData, progress: $0)
+            let request: ApplicationRollbackRequest = .with {
+                ($0.name, $0.deploy, $0.allowMigratedData) = (site.app, deploy, allowingMigratedData)
+            }
+            return await SiteResult(changing: site, from: nil, progress: progress) { report in
+                try await follow(report) { try await $0.application.rollback(request, $1) }
             }
         }
         try Task.checkCancellation()

@@ -177,8 +177,12 @@ public struct SitesDeployment: Sendable {
             if !risks.isEmpty, try await prompts.accepts(risks) { answered.acceptedRisks.formUnion(risks.map(\.kind)) }
             try await prepareAll(options: answered) { _ in }
         }
-        // A builder can still ask.
-        for index in prepared.indices { prepared[index].deployment.prompts = prompts }
+        for index in prepared.indices {
+            // A builder can still ask.
+            prepared[index].deployment.prompts = prompts
+            // The answer was about the conflicts that were listed, and not those that an offline site may find later.
+            prepared[index].deployment.onConflict = options.onConflict
+        }
     }
 
     private mutating func prepareAll(options: DeployOptions, progress: ClusterClient.ProgressHandler) async throws {
@@ -249,7 +253,7 @@ public struct SitesDeployment: Sendable {
         }
         try Task.checkCancellation()
         prepared = try results.map { try $0.get() }
-        id = resumedID ?? Self.newID(at: Date())
+        id = resumedID ?? Self.newID(at: Date(), besides: Set(targets.compactMap(\.current?.site?.deploy)))
     }
 
     /// The ID of an earlier run of this deploy, which has reached some sites. Using it again keeps them one deploy.
@@ -270,10 +274,11 @@ public struct SitesDeployment: Sendable {
         return Set(responding.compactMap { $0.node.labels[Site.nodeLabel] })
     }
 
-    /// The time in UTC, such as `20270105-153012`.
-    private static func newID(at time: Date) -> String {
+    /// The time in UTC, such as `20270105-153012`, or the first later second that is not taken.
+    private static func newID(at time: Date, besides taken: Set<String>) -> String {
         let digits = time.formatted(.iso8601).filter(\.isNumber)
-        return "\(digits.prefix(8))-\(digits.dropFirst(8))"
+        let id: String = "\(digits.prefix(8))-\(digits.dropFirst(8))"
+        return taken.contains(id) ? newID(at: time + 1, besides: taken) : id
     }
 
     /// Deploys to one site, then to a quarter of the sites, then to the rest, and stops at the first failure.

@@ -65,7 +65,7 @@ public struct SiteResult: ClusterResult {
     ///
     /// - Parameters:
     ///   - version: The app's version before the change.
-    ///   - isOffline: Whether a refusal is due to the site's link, as when its writable mounts have changed.
+    ///   - isOffline: Whether a refusal is due to the site's link, as when its node is too old to catch up.
     init(
         changing site: Site,
         from version: Int?,

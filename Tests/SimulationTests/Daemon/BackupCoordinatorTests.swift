@@ -18,7 +18,7 @@ import Testing
             let notes = Mutex(0)
             if isReleased { cluster.after(60_000_000_000) { cluster.storage?.isLocked = false } }
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in
+                try await daemon.apps.context.make(.requested, of: "shop", running: nil, for: .admin) { _ in
                     notes.withLock { $0 += 1 }
                 }
             }
@@ -33,7 +33,7 @@ import Testing
             let forged = Retirement(.node(key: "ff"), sequence: .max, time: 0)
             cluster.storage?.snapshots.append(RepositorySnapshot(id: "forged", time: 0, tags: [forged.tag]))
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in }
+                try await daemon.apps.context.make(.requested, of: "shop", running: nil, for: .admin) { _ in }
             }
             if case .failure(let error)? = result { return error.message }
             return "no error"
@@ -47,10 +47,14 @@ import Testing
                 var settings = daemon.store.backupSettings
                 settings?.isOff = true
                 _ = try await daemon.store.write([Tables.backupSettings.put(settings, at: .only)])
-                guard let app = await daemon.apps.commands.latest("shop") else { return [] }
-                return [Requester.admin, .restricted].map { requester in
-                    try? daemon.apps.context.reasonToBackUp(app, before: app, choice: true, by: requester)
+                guard let app = await daemon.apps.commands.latest("shop")?.app else { return [] }
+                var reasons: [String?] = []
+                for requester in [Requester.admin, .restricted] {
+                    var request = ChangeRequest(.deploy(app), by: requester)
+                    request.backsUp = true
+                    reasons.append(try? await daemon.apps.commands.dryRun(request).backup?.reason)
                 }
+                return reasons
             }
             return ((try? result?.get()) ?? []).map { $0 ?? "refused" }.joined(separator: ", ")
         }
@@ -64,7 +68,7 @@ import Testing
             }
             let before = cluster.storage?.snapshots.map(\.id)
             let result = try? OperatorTerminal(cluster).run(nil) { daemon, _ in
-                try await daemon.apps.context.backUp("shop", reason: "as requested", for: .admin) { _ in }
+                try await daemon.apps.context.make(.requested, of: "shop", running: nil, for: .admin) { _ in }
             }
             guard cluster.storage?.snapshots.map(\.id) == before else { return "the location changed" }
             if case .failure(let error)? = result { return error.message }

@@ -13,7 +13,7 @@ import Testing
 
 /// Whichever way a database goes back to before a migration, the code follows it.
 @Suite struct RewoundVolumeTests {
-    enum Route: CaseIterable { case promote, undelete, reset, restoreWhileStopped }
+    enum Route: CaseIterable { case promote, undelete, reset, delete, restoreWhileStopped }
 
     @Test(arguments: Route.allCases) func onlyTheNextDeployRunsTheMigrationAgain(after route: Route) async throws {
         try await Shop.with { shop in
@@ -31,6 +31,7 @@ import Testing
             case .undelete:
                 try shop.whileStopped { try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: true) }
             case .reset: try shop.whileStopped { try await $0.volumes.reset("shop.data", on: nil, isConfirmed: true) }
+            case .delete: try shop.whileStopped { try await $0.volumes.delete("shop.data", on: nil) }
             case .restoreWhileStopped:
                 try shop.run { try await $0.commands.run(.stop("shop")) { _ in } }
                 try shop.restore()
@@ -46,6 +47,102 @@ import Testing
             let starts = shop.starts
             try shop.deploy(2)
             #expect(shop.starts == starts)
+        }
+    }
+
+    @Test func aRollbackAfterARestoreGoesFurtherBack() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            try shop.backUp()
+            try shop.deploy(3)
+            try shop.restore { $0.name = "shop" }
+            #expect(shop.schema == 2 && shop.answers == ["v2"])
+            let runs = shop.migrations
+            try shop.rollBack()
+            #expect(shop.answers == ["v1"] && shop.migrations == runs && !shop.isBehind)
+        }
+    }
+
+    @Test func aRollbackRunsTheStepsThatTheDataLacks() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            try shop.restore { $0.name = "shop" }
+            // This makes the old code the newest version, which does not make its data any newer.
+            try shop.deploy(1, worker: "other")
+            #expect(shop.schema == 1)
+            try shop.rollBack(to: "2")
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+        }
+    }
+
+    @Test func nothingRunsOnDataThatIsAheadOfTheCode() async throws {
+        try await Shop.with { shop in
+            shop.readsSchema = false
+            try shop.deploy(2)
+            try shop.deploy(3)
+            // The data goes from version 1 straight to version 3.
+            try shop.restore()
+            let runs = shop.migrations
+            #expect(throws: StellarError.self) { try shop.rollBack(confirms: false) }
+            try shop.rollBack()
+            #expect(shop.answers == ["v2"] && !shop.isBehind)
+            try shop.deploy(2)
+            try shop.deploy(2, worker: "other", only: "worker")
+            try shop.deploy(2, worker: "other")
+            #expect(shop.schema == 3 && shop.migrations == runs && !shop.isBehind)
+        }
+    }
+
+    @Test func aDeployThatWinsAgainstARestoreLeavesItsStepsDue() async throws {
+        try await Shop.with { shop in
+            try shop.deploy(2)
+            let latest = try #require(shop.desired)
+            try shop.restore { $0.name = "shop" }
+            // The other side of a partition has not seen the restore, and its later write wins.
+            try shop.run { try await $0.context.store.write([Tables.apps.put(latest, at: "shop")]) }
+            #expect(shop.schema == 1 && shop.isBehind)
+            try shop.deploy(2)
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
+        }
+    }
+
+    @Test(arguments: [false, true]) func dataFromTheLastReleaseGetsStepsOnlyIfItWasMarked(isMarked: Bool) async throws {
+        try await Shop.with { shop in
+            let first = try #require(shop.primary?.lastUse)
+            try shop.deploy(2)
+            try shop.replaceStatus { status in
+                var old = VolumeStatus(claim: status.claim, role: .primary, createdAt: status.createdAt)
+                old.lastUse = isMarked ? first : nil
+                let text =
+                    String(decoding: old.encoded.dropLast(), as: UTF8.self) + (isMarked ? #","rewind":"7"}"# : "}")
+                return try VolumeStatus(decoding: Array(text.utf8))
+            }
+            let runs = shop.migrations
+            #expect(shop.isBehind == isMarked)
+            try shop.deploy(2)
+            #expect(shop.migrations == runs + (isMarked ? 1 : 0) && !shop.isBehind)
+            // The log lacks the steps of version 1, but the data is ahead of them.
+            _ = try? shop.rollBack(to: "1")
+            #expect(shop.migrations == runs + (isMarked ? 1 : 0))
+        }
+    }
+
+    @Test func aBackupFromBeforeARestoreCanBringItsCode() async throws {
+        try await Shop.with { shop in
+            try shop.restore()
+            let undo = try #require(shop.desired?.undoBackup)
+            try shop.deploy(2)
+            try shop.restore { ($0.at, $0.withCode) = (undo, true) }
+            #expect(shop.schema == 1 && shop.answers == ["v1"] && !shop.isBehind)
+        }
+    }
+
+    @Test func anUndoAfterADeployRunsThatDeploysMigration() async throws {
+        try await Shop.with { shop in
+            try shop.restore()
+            try shop.deploy(2)
+            try shop.restore { $0.undo = true }
+            #expect(shop.schema == 2 && shop.answers == ["v2"] && !shop.isBehind)
         }
     }
 
@@ -153,6 +250,8 @@ import Testing
 private final class Shop: @unchecked Sendable {  // why: one thread runs a simulation
     private let trial: Trial
     private(set) var otherNode = ""
+    /// Whether the next versions refuse to start on a newer schema.
+    var readsSchema = true
     var volume: String {
         get { trial.database }
         set { trial.database = newValue }
@@ -177,6 +276,9 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
     var schema: Int { max(1, -(trial.rows(of: volume).min() ?? 0)) }
     var starts: Int { trial.cluster.hosts.map(\.starts.count).reduce(0, +) }
 
+    var migrations: Int { trial.cluster.hosts.flatMap(\.starts).count { $0.id.service == "migrate" } }
+    var desired: DesiredApp? { trial.cluster.lives[0]?.daemon?.reconciler.cache.current.apps["shop"] }
+
     var answers: Set<String> {
         trial.answers = []
         trial.cluster.run(for: .seconds(3))
@@ -185,7 +287,6 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
 
     var isBehind: Bool {
         guard let daemon = trial.cluster.lives[0]?.daemon else { return false }
-        let desired = daemon.reconciler.cache.current.apps["shop"]
         return daemon.store.primaries(of: "shop").contains { desired?.dueServices(for: $0).isEmpty == false }
     }
 
@@ -198,6 +299,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         for (index, service) in app.services.enumerated() {
             // The simulator cannot back up pushed images.
             if service.name != "db" { app.services[index].image = "docker.io/library/shop:\(version)" }
+            if !readsSchema { app.services[index].process.args.removeAll { $0 == Trial.readsSchema } }
             if service.name == "db" { app.services[index].volumes[0].name = volume }
             if service.job != nil { app.services[index].process.env = ["JOB=1"] }
             if service.job != nil, migrates { app.services[index].process.args.insert(Trial.migrates, at: 2) }
@@ -216,11 +318,34 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         try run { try await $0.commands.run(.start("shop.db")) { _ in } }
     }
 
-    func deploy(_ version: Int, _ defect: Defect? = nil, migrates: Bool = true, only service: String? = nil) throws {
-        let command = AppCommand.deploy(
-            app(version, defect, migrates: migrates),
-            extent: DeployExtent(services: service.map { [$0] })
-        )
+    func backUp() throws {
+        try trial.terminal.run(nil, isCoordinated: true) { _ = try await $1.backUp { _ in } }.get()
+    }
+
+    func rollBack(to version: String = "", confirms: Bool = true) throws {
+        try run { try await $0.rollback("shop", to: version, confirms: confirms) { _ in } }
+    }
+
+    func replaceStatus(_ body: (VolumeStatus) throws -> VolumeStatus) throws {
+        let (status, keeper) = (try body(#require(primary)), trial.cluster.lives[home]?.daemon?.reconciler.volumes)
+        try run { _ in try await keeper?.disk.write(status) }
+        try run { _ in try await keeper?.primaries([status.volume], by: .daemon) }
+    }
+
+    func deploy(
+        _ version: Int,
+        _ defect: Defect? = nil,
+        migrates: Bool = true,
+        worker: String? = nil,
+        only service: String? = nil
+    ) throws {
+        var spec = app(version, defect, migrates: migrates)
+        // A change that has nothing to do with the job.
+        if let worker, let index = spec.services.firstIndex(where: { $0.name == "worker" }) {
+            spec.services[index].process.env = ["QUEUE=\(worker)"]
+            spec.services[index].dependsOn = [:]
+        }
+        let command = AppCommand.deploy(spec, extent: DeployExtent(services: service.map { [$0] }))
         try run { apps in
             // Like a client, keep the counts that earlier deploys have added.
             guard case .deploy(var app, _, let extent) = command else { return }

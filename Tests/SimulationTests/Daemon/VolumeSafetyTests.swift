@@ -13,7 +13,7 @@ struct VolumeSafetyTests {
             for (requester, text) in cases {
                 test.run(refusal: text) { apps in
                     apps.context.backUpApps { _, _ in throw StellarError(.unavailable, "nas.example is down") }
-                    _ = try await apps.context.backUp("shop", reason: "as requested", for: requester) { _ in }
+                    _ = try await apps.context.make(.requested, of: "shop", running: nil, for: requester) { _ in }
                 }
             }
         }

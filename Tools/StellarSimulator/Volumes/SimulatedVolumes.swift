@@ -52,6 +52,9 @@ struct SimulatedVolumes: VolumeBackend {
 
     /// Simulated volumes have no files, and therefore no seeds.
     func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) -> [String] { [] }
+    func has(seed: String, in volume: VolumeID) -> Bool { true }
+    func add(_ seed: StoredSeed) {}
+    func untrackedFiles(in volume: VolumeID) -> UntrackedFiles? { nil }
     func isUnchanged(_ volume: VolumeID) -> Bool { false }
 
     func isModified(_ volume: VolumeID, since time: Int64) async throws -> Bool {

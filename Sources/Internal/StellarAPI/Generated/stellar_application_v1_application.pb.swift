@@ -87,7 +87,8 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
   public mutating func clearExpectedVersion() {_uniqueStorage()._expectedVersion = nil}
 
   /// Whether to back up the app first. By default, that happens if backups are on and a service with a volume gets a
-  /// new image from a registry. If the backup fails, nothing changes.
+  /// new image from a registry. If the backup fails, nothing changes. If a service that must stop first gets a pushed
+  /// image, the default is to save only its volumes, and to go on if that fails.
   public var backup: Bool {
     get {_storage._backup ?? false}
     set {_uniqueStorage()._backup = newValue}
@@ -107,7 +108,7 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
   /// Clears the value of `provenance`. Subsequent reads from it will return its default value.
   public mutating func clearProvenance() {_uniqueStorage()._provenance = nil}
 
-  /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
+  /// Values of the app's secrets, by name, of at most 64 KiB each. In a Plan, an empty value stands for the current one.
   public var secrets: Dictionary<String,Data> {
     get {_storage._secrets}
     set {_uniqueStorage()._secrets = newValue}
@@ -145,11 +146,45 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
     set {_uniqueStorage()._files = newValue}
   }
 
+  /// The seeds that could not be uploaded, because the nodes of their volumes are offline. The rollout delivers them
+  /// first, and creates the volumes that do not exist.
+  public var storedSeeds: [ApplicationStoredSeed] {
+    get {_storage._storedSeeds}
+    set {_uniqueStorage()._storedSeeds = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _storage = _StorageClass.defaultInstance
+}
+
+/// A seed that waits in the cluster as a pushed image.
+public nonisolated struct ApplicationStoredSeed: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The name of a volume in the spec, without the app's name.
+  public var volume: String = String()
+
+  /// An image of the app, with its digest. Its layer is an uncompressed tar archive with one file: the seed's manifest,
+  /// followed by the content of its files in order.
+  public var image: String = String()
+
+  /// The size of the manifest in bytes.
+  public var manifestSize: UInt64 = 0
+
+  /// What to do with the files that Git does not track: never, once or always. Empty if nobody has chosen.
+  public var untracked: String = String()
+
+  /// Which version of a conflicting file wins: keep or overwrite. If empty, a conflict fails the deploy.
+  public var onConflict: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// What a client records about a deploy, so that the next one can notice a stale checkout or other variables. Each text
@@ -650,6 +685,10 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
   /// Rolls back even if a newer version may have migrated the data in a volume. See PlanResponse.migration_risk.
   public var allowMigratedData: Bool = false
 
+  /// Instead of a version: the ID of the deploy that a site has, which is undone. If that deploy changed only the values
+  /// of secrets, they go back.
+  public var deploy: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -990,7 +1029,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0\u{3}stored_seeds\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1008,6 +1047,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     var _startStopped: Bool = false
     var _statedReplicas: [String] = []
     var _files: [Data] = []
+    var _storedSeeds: [ApplicationStoredSeed] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1033,6 +1073,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       _startStopped = source._startStopped
       _statedReplicas = source._statedReplicas
       _files = source._files
+      _storedSeeds = source._storedSeeds
     }
   }
 
@@ -1066,6 +1107,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         case 13: try { try decoder.decodeSingularBoolField(value: &_storage._startStopped) }()
         case 14: try { try decoder.decodeRepeatedStringField(value: &_storage._statedReplicas) }()
         case 15: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
+        case 16: try { try decoder.decodeRepeatedMessageField(value: &_storage._storedSeeds) }()
         default: break
         }
       }
@@ -1123,6 +1165,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       if !_storage._files.isEmpty {
         try visitor.visitRepeatedBytesField(value: _storage._files, fieldNumber: 15)
       }
+      if !_storage._storedSeeds.isEmpty {
+        try visitor.visitRepeatedMessageField(value: _storage._storedSeeds, fieldNumber: 16)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1147,10 +1192,61 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         if _storage._startStopped != rhs_storage._startStopped {return false}
         if _storage._statedReplicas != rhs_storage._statedReplicas {return false}
         if _storage._files != rhs_storage._files {return false}
+        if _storage._storedSeeds != rhs_storage._storedSeeds {return false}
         return true
       }
       if !storagesAreEqual {return false}
     }
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationStoredSeed: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".StoredSeed"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}image\0\u{3}manifest_size\0\u{1}untracked\0\u{3}on_conflict\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.volume) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.image) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.manifestSize) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.untracked) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.onConflict) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.volume.isEmpty {
+      try visitor.visitSingularStringField(value: self.volume, fieldNumber: 1)
+    }
+    if !self.image.isEmpty {
+      try visitor.visitSingularStringField(value: self.image, fieldNumber: 2)
+    }
+    if self.manifestSize != 0 {
+      try visitor.visitSingularUInt64Field(value: self.manifestSize, fieldNumber: 3)
+    }
+    if !self.untracked.isEmpty {
+      try visitor.visitSingularStringField(value: self.untracked, fieldNumber: 4)
+    }
+    if !self.onConflict.isEmpty {
+      try visitor.visitSingularStringField(value: self.onConflict, fieldNumber: 5)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationStoredSeed, rhs: ApplicationStoredSeed) -> Bool {
+    if lhs.volume != rhs.volume {return false}
+    if lhs.image != rhs.image {return false}
+    if lhs.manifestSize != rhs.manifestSize {return false}
+    if lhs.untracked != rhs.untracked {return false}
+    if lhs.onConflict != rhs.onConflict {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1896,7 +1992,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RollbackRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}allow_empty_volumes\0\u{3}allow_migrated_data\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}allow_empty_volumes\0\u{3}allow_migrated_data\0\u{1}deploy\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1908,6 +2004,7 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
       case 2: try { try decoder.decodeSingularStringField(value: &self.version) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.allowMigratedData) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.deploy) }()
       default: break
       }
     }
@@ -1926,6 +2023,9 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
     if self.allowMigratedData != false {
       try visitor.visitSingularBoolField(value: self.allowMigratedData, fieldNumber: 4)
     }
+    if !self.deploy.isEmpty {
+      try visitor.visitSingularStringField(value: self.deploy, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1934,6 +2034,7 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
     if lhs.version != rhs.version {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
     if lhs.allowMigratedData != rhs.allowMigratedData {return false}
+    if lhs.deploy != rhs.deploy {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -794,6 +794,9 @@ public nonisolated struct VolumeSeedStart: Sendable {
   /// What to remember about the files that Git does not track: never, once or always. Empty changes nothing.
   public var untracked: String = String()
 
+  /// To describe a volume: if its node is offline, get what the cluster remembers instead of an error.
+  public var acceptsOffline: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -877,6 +880,9 @@ public nonisolated struct VolumeSeedState: Sendable {
 
   /// Whether deploys send the files that Git does not track: never or always. Empty if nobody has chosen yet.
   public var untracked: String = String()
+
+  /// Whether the volume's node is offline. The other fields may then be outdated, and no manifest follows.
+  public var offline: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1898,7 +1904,7 @@ nonisolated extension VolumeRestoreResponse: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SeedStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}digest\0\u{3}manifest_size\0\u{1}action\0\u{1}untracked\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}digest\0\u{3}manifest_size\0\u{1}action\0\u{1}untracked\0\u{3}accepts_offline\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1911,6 +1917,7 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.manifestSize) }()
       case 4: try { try decoder.decodeSingularEnumField(value: &self.action) }()
       case 5: try { try decoder.decodeSingularStringField(value: &self.untracked) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.acceptsOffline) }()
       default: break
       }
     }
@@ -1932,6 +1939,9 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.untracked.isEmpty {
       try visitor.visitSingularStringField(value: self.untracked, fieldNumber: 5)
     }
+    if self.acceptsOffline != false {
+      try visitor.visitSingularBoolField(value: self.acceptsOffline, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1941,6 +1951,7 @@ nonisolated extension VolumeSeedStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.manifestSize != rhs.manifestSize {return false}
     if lhs.action != rhs.action {return false}
     if lhs.untracked != rhs.untracked {return false}
+    if lhs.acceptsOffline != rhs.acceptsOffline {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2041,7 +2052,7 @@ nonisolated extension VolumeSeedResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeSeedState: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SeedState"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}written\0\u{1}untracked\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}written\0\u{1}untracked\0\u{1}offline\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2051,6 +2062,7 @@ nonisolated extension VolumeSeedState: SwiftProtobuf.Message, SwiftProtobuf._Mes
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularBoolField(value: &self.written) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.untracked) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.offline) }()
       default: break
       }
     }
@@ -2063,12 +2075,16 @@ nonisolated extension VolumeSeedState: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.untracked.isEmpty {
       try visitor.visitSingularStringField(value: self.untracked, fieldNumber: 2)
     }
+    if self.offline != false {
+      try visitor.visitSingularBoolField(value: self.offline, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeSeedState, rhs: VolumeSeedState) -> Bool {
     if lhs.written != rhs.written {return false}
     if lhs.untracked != rhs.untracked {return false}
+    if lhs.offline != rhs.offline {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

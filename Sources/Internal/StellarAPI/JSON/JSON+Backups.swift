@@ -13,7 +13,8 @@ extension BackupInfo: JSONMessage {
         if abandoned { return otherMachine ? "other machine" : "abandoned" }
         if !beforeRestore.isEmpty { return "before restore" }
         if complete { return "complete" }
-        return !scope.isEmpty && missing.isEmpty ? "one app" : "partial"
+        guard !scope.isEmpty, missing.isEmpty else { return "partial" }
+        return apps.isEmpty ? "some volumes" : "one app"
     }
 }
 

@@ -24,6 +24,12 @@ package protocol VolumeBackend: Sendable {
 
     /// Merges an uploaded seed into a volume, unless that has been done. Returns the paths that kept their content.
     func apply(seed: String, to volume: VolumeID, _ policy: SeedMergePolicy) async throws -> [String]
+    /// Whether a seed has been uploaded to a volume.
+    func has(seed: String, in volume: VolumeID) async throws -> Bool
+    /// Adds a seed from its image, which the node must have. Throws if it has a conflict that the user has not resolved.
+    func add(_ seed: StoredSeed) async throws
+    /// The choice that a volume remembers from the uploads of its seeds.
+    func untrackedFiles(in volume: VolumeID) async throws -> UntrackedFiles?
     /// Whether a volume has nothing but the files of its seed.
     func isUnchanged(_ volume: VolumeID) async throws -> Bool
     /// Whether anything in a volume was created, written or deleted after a time, in milliseconds since 1970.

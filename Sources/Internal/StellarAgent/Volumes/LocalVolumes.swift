@@ -103,12 +103,23 @@ struct LocalVolumes: Sendable {
 }
 
 extension VolumeStatus {
+    /// This status for data from elsewhere, on which none of the app's steps is known to have run.
+    var withoutPast: VolumeStatus {
+        var status: VolumeStatus = self
+        status.lastUse = nil
+        status.steps = StepLog()
+        return status
+    }
+
     /// Returns the status that this data gets when it becomes the volume's primary under `claim`.
     func asPrimary(_ claim: VolumeClaim) -> VolumeStatus {
         var status = VolumeStatus(claim: claim, role: .primary, createdAt: createdAt)
         status.sequence = sequence
         status.needsAdmin = needsAdmin
-        (status.lastUse, status.rewind) = (lastUse, rewind)
+        status.lastUse = lastUse
+        status.untracked = untracked
+        // Data that changes its place may be of any time.
+        status.steps = steps ?? StepLog()
         return status
     }
 }

@@ -16,6 +16,8 @@ extension VolumeKeeper {
             case .accept, .confirm: return try await confirm(volumes, local, by: requester)
             case .inspect: return try await inspect(volumes, &local)
             case .findWrites: return try await findWrites(to: volumes, &local)
+            case .record(let step): return try await record(step, in: volumes, &local)
+            case .add(let seed): return try await add(seed, &local)
             case .promote: return try await promote(volumes, &local, by: requester)
             case .purge: return try await emptyTrash(of: volumes, local, by: requester)
             default: try await checkUnused(volumes, local, by: requester)
@@ -38,7 +40,7 @@ extension VolumeKeeper {
             try await install(.empty, as: blank, &local)
         case .reset:
             try await checkTrashKeeps(volume, local)
-            try await install(.empty, as: rewound(blank), &local)
+            try await install(.empty, as: blank.withoutPast, &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
                 throw StellarError(
@@ -48,19 +50,20 @@ extension VolumeKeeper {
             }
             try item.status.checkAccess(by: requester)
             try await checkTrashKeeps(volume, local)
-            try await install(.trash(item: id), as: rewound(item.status.asPrimary(blank.claim)), &local)
+            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
         case .delete(let isPermanent):
             if !isPermanent { try await checkTrashKeeps(volume, local) }
             try await delete(volume, &local)
         case .rename(let target):
             try checkAbsent(target, local)
             guard let old = local.primary(volume) else { throw await unavailable(volume, local) }
-            var status = rewound(old.asPrimary(newClaim(target, local)))
+            var status = old.asPrimary(newClaim(target, local))
             status.handover = [tombstone(volume, local, renamedTo: target)]
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites:
+        case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites,
+            .record, .add:
             break
         }
     }
@@ -89,7 +92,7 @@ extension VolumeKeeper {
         // Check every volume first, because a partial promotion would leave a replica's volumes on different nodes.
         let statuses = try volumes.map { volume in
             guard let status = local.statuses[volume] else { throw noData(volume) }
-            return rewound(status.asPrimary(newClaim(volume, local).continuing(status)))
+            return status.asPrimary(newClaim(volume, local).continuing(status))
         }
         for status in statuses { try await write(status, &local) }
     }
@@ -130,9 +133,7 @@ extension VolumeKeeper {
                 try await disk.withRoom(for: size, of: volume) { try await stage(token) }
                 try await changing(volume.app) { local in
                     try await checkUnused([volume], local, by: requester)
-                    var status = rewound(replacement(of: volume, local))
-                    status.lastUse = nil
-                    try await install(.staged(token: token), as: status, &local)
+                    try await install(.staged(token: token), as: replacement(of: volume, local).withoutPast, &local)
                 }
             } catch {
                 await disk.discardStaging(token: token)
@@ -201,13 +202,6 @@ extension VolumeKeeper {
         }
     }
 
-    /// Marks data that may be older than the app's release.
-    func rewound(_ status: VolumeStatus) -> VolumeStatus {
-        var status = status
-        status.rewind = newToken()
-        return status
-    }
-
     /// The status for data that takes the place of a volume's primary, such that standby copies resume.
     private func replacement(of volume: VolumeID, _ local: LocalVolumes) -> VolumeStatus {
         if let primary = local.primary(volume) { return primary.asPrimary(primary.claim.next(on: node)) }
@@ -238,7 +232,7 @@ extension VolumeKeeper {
     }
 
     /// Returns the status for a primary that is unrelated to any earlier data of the volume.
-    private func newPrimary(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeStatus {
+    func newPrimary(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeStatus {
         VolumeStatus(claim: newClaim(volume, local), role: .primary, createdAt: clock.unixSeconds)
     }
 
@@ -299,7 +293,7 @@ extension VolumeKeeper {
         try await changing(volume.app) { local in
             try checkIncoming(volume, token: token)
             try checkAbsent(volume, local)
-            try await install(.staged(token: token), as: rewound(newPrimary(volume, local)), &local)
+            try await install(.staged(token: token), as: newPrimary(volume, local).withoutPast, &local)
             incoming[volume] = nil
         }
     }

@@ -24,9 +24,31 @@ extension VolumeKeeper {
                 throw StellarError(.failedPrecondition, "cannot decode the stored records of \(volume.app)")
             }
             try await body(Set(specs.compactMap { $0.seededVolumes[volume]?.seed }))
+            try await recordUntrackedFiles(in: volume, &local)
             // After a reset, the current revision has been waiting for this seed.
             try await applySeed(to: volume, local)
         }
+    }
+
+    /// Adds a seed that has waited in the cluster. A container of the new version merges it later, as it does any other.
+    func add(_ seed: StoredSeed, _ local: inout LocalVolumes) async throws {
+        let volume: VolumeID = seed.volume
+        try await createIfNew(volume, &local)
+        if !local.catalog.exists(volume), local.statuses[volume] == nil {
+            let status: VolumeStatus = newPrimary(volume, local)
+            try await disk.install(.empty, as: status, displaced: .none)
+            local.update(status)
+        }
+        try await checkPrimaries([volume], local, by: .daemon)
+        guard try await !disk.has(seed: seed.digest, in: volume) else { return }
+        try await disk.add(seed)
+        try await recordUntrackedFiles(in: volume, &local)
+    }
+
+    private func recordUntrackedFiles(in volume: VolumeID, _ local: inout LocalVolumes) async throws {
+        guard var status = local.primary(volume) else { return }
+        status.untracked = try await disk.untrackedFiles(in: volume)
+        if status != local.primary(volume) { try await write(status, &local) }
     }
 
     /// Merges the seed that the app's current revision names into a volume.

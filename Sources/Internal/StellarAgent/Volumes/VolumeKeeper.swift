@@ -124,11 +124,13 @@ package actor VolumeKeeper {
                 try await applySeed(to: volume, local, starting: service)
                 if let service { try await recordUpgrade(by: service, in: status, &local) }
             }
-            return try await body()
+            let result: Result = try await body()
+            if let service { await recordSeeds(of: service, in: volumes, &local) }
+            return result
         }
     }
 
-    private func createIfNew(_ volume: VolumeID, _ local: inout LocalVolumes) async throws {
+    func createIfNew(_ volume: VolumeID, _ local: inout LocalVolumes) async throws {
         guard let claim = local.catalog.primary(of: volume), claim.node == node, !claim.hasData,
             local.statuses[volume] == nil, try await !disk.hasEverHad(claim.id)
         else { return }
@@ -136,6 +138,10 @@ package actor VolumeKeeper {
         guard claim.disk.map({ $0 == diskID }) ?? store.hasSynced else { return }
         var status = VolumeStatus(claim: claim.next(on: node), role: .primary, createdAt: clock.unixSeconds)
         status.needsAdmin = needsAdmin(volume) ?? false
+        // The volume takes the place of a deleted one, and no deploy is preparing it.
+        if claim.epoch > 0, volume.getsSteps, cache.current.apps[volume.app]?.rollout == nil {
+            status = status.withoutPast
+        }
         try await disk.install(.empty, as: status, displaced: .none)
         local.update(status)
         // Publish the claim before a container writes to the new volume, so that the cluster knows the volume has data and
@@ -216,23 +222,6 @@ package actor VolumeKeeper {
             }
             status.needsAdmin = mark
             try await write(status, &local)
-        }
-        // The peers remember a later use than the disk does, so the disk is from a snapshot. `DiskHistory` cannot tell
-        // which volumes lack a migration, and this must come before `publish` overwrites the evidence.
-        for status in local.statuses.keys.sorted().compactMap(local.primary) where status.rewind == nil {
-            guard let published = store.get(NestedKey(node, status.volume), from: Tables.volumes),
-                published.claim == status.claim, published.lastUse?.version ?? 0 > status.lastUse?.version ?? .max
-            else { continue }
-            try await write(rewound(status), &local)
-        }
-    }
-
-    /// Records in each primary that the app's release has used it.
-    private func recordUse(by app: String, _ local: inout LocalVolumes) async throws {
-        guard store.hasSynced, let desired = cache.current.apps[app] else { return }
-        for status in local.statuses.keys.sorted().compactMap(local.primary) {
-            let next = desired.recordingUse(in: status)
-            if next != status { try await write(next, &local) }
         }
     }
 

@@ -70,11 +70,17 @@ extension AppRestore {
             }
         }
         for volume in older.sorted(by: { $0.id < $1.id }) {
-            if plan.definition?.release.caughtUp.contains(volume.rewind ?? "") == true {
-                let work = current.describeWork(for: volume.id, lastUse: volume.lastUse)
+            if plan.reruns.isSuperset(of: current.dueServices(for: volume.status)) {
+                let work = current.describeWork(for: volume.status)
                 summary.changes += work.map { ["Runs again for \(volume.id): \($0)"] } ?? []
-            } else if let lag = current.describeLag(of: volume.id, lastUse: volume.lastUse) {
+            } else if let lag = current.describeLag(of: volume.status) {
                 summary.warnings.append("afterwards, \(lag)")
+            }
+            if current.isBehind(volume.status) {
+                summary.warnings.append(
+                    "a later version of \(plan.name) has migrated the data of volume \(volume.id), which version "
+                        + "\(current.release.id.number) may not be able to read"
+                )
             }
         }
         summary.offersCode =
@@ -124,7 +130,14 @@ extension AppRestore {
         let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
             plan.definition?.app.services(using: $0).isEmpty == false
         }
-        return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" }
+        // A backup of some volumes stands only for the services that got a new image. The plan warns about the rest.
+        let left: [VolumeID] = Set(used).subtracting(plan.volumes).union(plan.missing).sorted().filter { volume in
+            backup?.isOfSomeVolumes != true
+                || upgraded.contains {
+                    !$0.canOverlap && $0.volumes.contains { $0.name == volume.name && !$0.readOnly }
+                }
+        }
+        return left.map { "volume \($0)" }
             + hostPaths(of: upgraded)
     }
 

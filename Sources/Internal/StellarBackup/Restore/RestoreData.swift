@@ -35,7 +35,14 @@ struct RestoreData: BackupTask {
         var saved: SavedVolume?
         /// See `VolumeStatus`.
         var lastUse: VolumeStatus.LastUse?
-        var rewind: String?
+        var steps: StepLog?
+
+        /// The part of the volume's status after the restore that says which code it fits.
+        var status: VolumeStatus {
+            var status: VolumeStatus = VolumeStatus(blank: id)
+            (status.lastUse, status.steps) = (lastUse, steps ?? StepLog())
+            return status
+        }
     }
 
     private static let pollInterval = Duration.milliseconds(250)
@@ -184,7 +191,7 @@ struct RestoreData: BackupTask {
                 by: requester
             ) { status in
                 status.needsAdmin = status.needsAdmin || volume.saved?.status.needsAdmin == true
-                (status.lastUse, status.rewind) = (volume.lastUse, volume.rewind)
+                (status.lastUse, status.steps) = (volume.lastUse, volume.status.steps)
                 status.awaitsDump = volume.saved?.status.awaitsDump ?? !dumps.isEmpty
             }
             claims.append(claim)

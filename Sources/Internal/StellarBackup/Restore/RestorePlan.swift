@@ -86,9 +86,7 @@ struct RestorePlan: Sendable {
         guard let node = assigned ?? home ?? former ?? best else {
             throw StellarError(.unavailable, "no node can take volume \(id) (see: \(Remedy("cluster", "health")))")
         }
-        self[node].volumes.append(
-            .init(id: id, saved: saved, lastUse: saved.status.lastUse, rewind: saved.status.rewind)
-        )
+        self[node].volumes.append(.init(id: id, saved: saved))
     }
 
     private mutating func add(_ dump: SavedDump, in desired: DesiredApp) {
@@ -138,40 +136,15 @@ struct RestorePlan: Sendable {
         for dump in dumps { add(dump, in: definition) }
     }
 
-    /// Marks the volumes as older than the app's release, which stays.
-    ///
-    /// - Parameter then: the app at the time of the backup.
-    mutating func rewindVolumes(to then: DesiredApp?) {
+    /// Changes each volume that gets data.
+    mutating func updateVolumes(_ body: (inout RestoreData.Volume) -> Void) {
         for (node, part) in parts {
-            for (index, volume) in part.volumes.enumerated() {
-                let use = then?.hasPreparedData == true && volume.rewind == nil ? then?.use(of: volume.id) : nil
-                self[node].volumes[index].lastUse = use ?? volume.lastUse
-                self[node].volumes[index].rewind = "\(attempt)"
-            }
+            for index in part.volumes.indices { body(&self[node].volumes[index]) }
         }
     }
 
-    /// The services of a release that the marked volumes need to be deployed again.
-    func dueServices(of desired: DesiredApp) -> [Service] {
-        parts.values.flatMap(\.volumes).filter { $0.rewind != nil }.flatMap {
-            desired.dueServices(for: $0.id, lastUse: $0.lastUse)
-        }
-    }
-
-    /// Runs the steps of these services before they start, which prepares the marked volumes for the release.
-    mutating func rerun(_ services: [Service]) {
-        reruns.formUnion(services.map(\.name))
-        definition?.release.caughtUp.insert("\(attempt)")
-    }
-
-    /// Runs the steps that an earlier restore has left undone, if the data still lacks them.
-    ///
-    /// - Parameter primaries: the app's volumes before this restore.
-    mutating func retrySteps(of current: DesiredApp, primaries: [VolumeStatus]) {
-        let kept = primaries.filter { !volumes.contains($0.volume) }
-        let due = dueServices(of: current) + kept.flatMap { current.dueServices(for: $0.volume, lastUse: $0.lastUse) }
-        reruns.formUnion(current.release.heldServices.intersection(due.map(\.name)))
-    }
+    /// Runs the steps of these services before they start.
+    mutating func rerun(_ services: Set<String>) { reruns.formUnion(services) }
 
     /// Leaves out the dumps, and stops the app so that it does not serve without their data.
     mutating func keepOnlyFiles() {
@@ -400,6 +373,7 @@ struct RestorePlan: Sendable {
 extension DesiredApp {
     /// The previous release, if a deploy has yet to run its migrations, and the data still fits that release.
     var earlierReleaseToRestore: Release? {
+        if rollout?.isPreparing == true { return rollbackTarget }
         guard let rollout, hasPendingSteps else { return nil }
         // Before the migrations, a service such as a database can have changed only its own data.
         let hasUpgraded = pinned.services.contains {

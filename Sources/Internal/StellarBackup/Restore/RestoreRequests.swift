@@ -81,6 +81,7 @@ extension BackupSession {
     ) async throws {
         var restore = try await restore(.partOfCluster, ofApp: app, as: app, from: manifest, isPartial: false)
         restore.backup = backup
+        try await followData(in: &restore)
         try await restore.check(mayDiscard: false)
         (restore.plan.warnings + restore.plan.missingWarnings).forEach(warn)
         try await restore.run()
@@ -110,7 +111,7 @@ extension BackupSession {
             }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
-        if let subject = backup.beforeRestore, VolumeID(subject) != nil,
+        if let subject = backup.beforeRestore, VolumeID(subject) != nil, !request.withCode,
             request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
         {
             restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
@@ -128,7 +129,7 @@ extension BackupSession {
                 from: manifest,
                 isPartial: isPartial || !backup.missing.isEmpty && backup.beforeRestore != nil
             )
-            if isPartial {
+            if isPartial, !request.beforeDeploy {
                 restore.plan.warnings.append(
                     "this backup does not have all of \(names.app), so its parts may not fit together"
                 )
@@ -136,6 +137,7 @@ extension BackupSession {
             // This was made before a restore brought a removed app back.
             if backup.beforeRestore != nil { restore.saved = try SavedApp(names.app, in: manifest) }
         }
+        restore.backup = backup
         if request.beforeDeploy, let place = restore.dataLeftAsItIs.first {
             throw StellarError(
                 .failedPrecondition,
@@ -143,31 +145,10 @@ extension BackupSession {
                     + "\(Remedy("backups", "restore", names.app, "--at", backup.id))"
             )
         }
-        restore.backup = backup
         restore.purpose = backup.id == restore.current?.restore?.undoBackup ? .giveUp : request.undo ? .undo : .restore
-        if restore.saved == nil { try followData(in: &restore) }
+        try await followData(in: &restore)
         restore.plan.warnings += chosen.skipped
         return restore
-    }
-
-    /// Plans to run the steps again that older data lacks, for a restore that keeps the app's release.
-    private func followData(in restore: inout AppRestore) throws {
-        let then = restore.isCopy ? nil : restore.manifest?.state.desiredApp(named: restore.plan.name)
-        restore.plan.rewindVolumes(to: then)
-        guard let current = restore.current?.withOwnSettings, !restore.isCopy else { return }
-        if !current.release.heldServices.isEmpty {
-            if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
-            restore.plan.retrySteps(of: current, primaries: context.apps.context.store.primaries(of: current.name))
-        }
-        let (due, volumes) = (restore.plan.dueServices(of: current), restore.plan.volumes)
-        // Only a deploy has the project's files, and only a command may start a stopped service or finish a failed deploy.
-        guard !due.isEmpty, restore.backup?.beforeRestore == nil,
-            (restore.plan.definition ?? current).release.stop == nil,
-            current.rollout == nil || current.restore != nil,
-            !due.contains(where: { current.isTurnedOff($0.name) || volumes.contains(where: $0.seeds) })
-        else { return }
-        if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
-        restore.plan.rerun(due)
     }
 
     /// Restores a volume with the release and secrets of its time. The other volumes stay as they are.
@@ -232,6 +213,7 @@ extension BackupSession {
         }
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
+            if backup.isOfSomeVolumes, names.volume == nil, backup.id != at { continue }
             let manifest = try await repository.manifest(of: backup)
             var volumes = manifest.savedVolumes.filter { $0.app == app }
             if let volume = names.volume, backup.beforeRestore == nil,
@@ -370,7 +352,7 @@ extension BackupSession {
     }
 
     /// Plans to restart the app as it is deployed.
-    private func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
+    func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
         let finished = current.finishedServices(status: context.apps.context.store.status)
         try plan.add(dumps, to: current.withOwnSettings, replacing: current, finished: finished)
     }
@@ -422,7 +404,7 @@ private struct SavedParts {
 
 extension DesiredApp {
     /// The app with the host names and ports that an interrupted restore has taken away.
-    fileprivate var withOwnSettings: DesiredApp {
+    var withOwnSettings: DesiredApp {
         var own = self
         own.release.app = restore?.settings ?? release.app
         return own

@@ -72,6 +72,7 @@ extension BackupCatalog {
         let later = backups.dropFirst(earlier.count + 1).filter {
             $0.scope != nil && $0.time <= limit && $0.sequence < sequence && current.contains($0.id)
         }
-        return (earlier.filter { own.contains($0.id) } + [chosen] + later).reversed()
+        // Some volumes without the others, and without the images, would not make an app that works.
+        return (earlier.filter { own.contains($0.id) } + [chosen] + later).filter { !$0.isOfSomeVolumes }.reversed()
     }
 }

@@ -78,8 +78,9 @@ struct ApplicationsRollback: AppVerb {
             Without a version, the app returns to the latest earlier version that worked, and a second rollback goes \
             further back. During a deploy, a rollback without a version cancels the deploy.
 
-            Data stays as it is, so sctl asks first if a newer version may have migrated it. --with-data restores the \
-            backup made for the last deploy (see 'sctl deploy --backup'), and discards the writes since then.
+            A rollback runs only the migrations that the data lacks, and undoes none. So sctl asks first if a newer \
+            version may have migrated the data. --with-data restores the backup made for the last deploy (see \
+            'sctl deploy --backup'), and discards the writes since then.
 
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version

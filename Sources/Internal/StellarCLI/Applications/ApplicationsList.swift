@@ -55,7 +55,8 @@ struct ApplicationsList: AppVerb {
             for app in projects[project] ?? [] {
                 let deploy = (app.site?.deploy ?? "-") + (app.waitingForNode ? " (pending)" : "")
                 let hasRolledBack = !app.updating && app.failure.outcome == .rolledBack
-                let status = app.statusSummary + (hasRolledBack ? ", rolled back" : "")
+                let status =
+                    (app.waitingForNode ? "behind, " : "") + app.statusSummary + (hasRolledBack ? ", rolled back" : "")
                 table.add(
                     app.site?.name ?? "",
                     deploy,

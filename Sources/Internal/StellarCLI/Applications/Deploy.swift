@@ -117,7 +117,7 @@ struct Deploy: Verb {
         inversion: .prefixedNo,
         help: .hidden(
             "Back up the app first, for 'sctl rollback --with-data'. (default: if backups are on and a service with "
-                + "a volume gets a new image from a registry)"
+                + "a volume gets a new image; see the backup guide)"
         )
     )
     var backup: Bool?

@@ -32,6 +32,7 @@ extension Orchestrator {
         var change = ChangeRequest(try AppCommand(deploying: spec, keeping: inactive, for: request), by: requester)
         change.files = try request.uploadedFiles()
         change.secrets.values = request.secrets.mapValues(Array.init)
+        change.seeds = try request.storedSeeds.map { try StoredSeed($0, of: spec.app) }
         change.pulls = ImagePulls(
             keepsDigests: request.keepDigests,
             services: Set(request.pull.filter { Name.problem(with: $0) == nil })
@@ -52,8 +53,12 @@ extension Orchestrator {
 
     /// Builds the request for a rollback or its dry run.
     func change(for request: ApplicationRollbackRequest, by requester: Requester) async throws -> ChangeRequest {
-        let command = try await commands.rollbackCommand(for: request.name, to: request.version)
-        var change = ChangeRequest(command, by: requester)
+        var change: ChangeRequest =
+            if request.deploy.isEmpty || !request.version.isEmpty {
+                ChangeRequest(try await commands.rollbackCommand(for: request.name, to: request.version), by: requester)
+            } else {
+                try await commands.request(undoing: request.deploy, of: request.name, by: requester)
+            }
         change.allowsEmptyVolumes = request.allowEmptyVolumes
         change.allowsMigratedData = request.allowMigratedData
         change.watchesStartup = true
@@ -86,7 +91,7 @@ extension Orchestrator {
         response.steps =
             preview.preStartSteps
             + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app), policy: context.policy)
-        if let reason = preview.backupReason {
+        if let reason = preview.backup?.reason {
             response.steps.insert(
                 .with { ($0.replica, $0.action, $0.note) = (app, "run", "a backup, \(reason)") },
                 at: 0
@@ -116,6 +121,26 @@ extension Orchestrator {
             }
         }
         return response
+    }
+}
+
+extension StoredSeed {
+    fileprivate init(_ message: ApplicationStoredSeed, of app: App) throws {
+        let id: VolumeID = VolumeID(app: app.name, name: message.volume)
+        guard let digest = app.seededVolumes[id]?.seed.nonEmpty, let image = ImageReference(message.image),
+            image.owner == app.name, image.digest != nil
+        else {
+            throw AppError(
+                .invalidArgument,
+                "a stored seed must name a volume of the spec that has a seed, and an image of the app with its digest"
+            )
+        }
+        self.init(volume: id, digest: digest, image: image.description, manifestSize: message.manifestSize)
+        untracked = UntrackedFiles(rawValue: message.untracked)
+        onConflict = Resolution(rawValue: message.onConflict)
+        guard untracked?.rawValue ?? "" == message.untracked, onConflict?.rawValue ?? "" == message.onConflict else {
+            throw AppError(.invalidArgument, "the stored seed of volume \(id) has an unknown untracked or on_conflict")
+        }
     }
 }
 

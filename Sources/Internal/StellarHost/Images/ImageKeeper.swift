@@ -111,6 +111,9 @@ package final class ImageKeeper: PullSettings {
         }
         specs += cache.apps.values.flatMap(\.releases).flatMap(\.specs)
         for app in specs { usage.add(app) }
+        for seed in cache.apps.values.flatMap({ $0.rollout?.seeds ?? [] }) {
+            usage.add(seed.image, app: seed.volume.app)
+        }
         return usage
     }
 

@@ -28,6 +28,26 @@ extension VolumeOperations {
         to responses: RPCResponseWriter<VolumeSeedResponse>,
         by requester: Requester
     ) async throws {
+        do {
+            try await seedOnPrimary(start, from: requests, to: responses, by: requester)
+        } catch  where start.action == .describe && start.acceptsOffline && StellarError(of: error).isOutage {
+            guard let id = VolumeID(start.name), apps.context.cache.volumeCatalog(of: id.app).homes[id] ?? own != own
+            else { throw error }
+            let status: VolumeStatus? = apps.context.store.primaries(of: id.app).first { $0.volume == id }
+            var response: VolumeSeedResponse = VolumeSeedResponse()
+            response.state.offline = true
+            response.state.written = status?.isUnchanged == false
+            response.state.untracked = status?.untracked?.rawValue ?? ""
+            try await responses.send(response)
+        }
+    }
+
+    private func seedOnPrimary(
+        _ start: VolumeSeedStart,
+        from requests: RPCRequests<VolumeSeedRequest>,
+        to responses: RPCResponseWriter<VolumeSeedResponse>,
+        by requester: Requester
+    ) async throws {
         let (id, node) = try await apps.volumes(for: requester).primary(named: start.name)
         if start.action == .adopt {
             try requester.requireAdmin(because: "adopting a seed does not check its files")

@@ -87,8 +87,7 @@ package struct VolumesView: Sendable {
         var warnings = report.warnings(standby: desired?.standby(of: report.volume), now: now)
         if let desired, desired.restore == nil,
             let status = report.holders.map(\.status).first(where: { $0.isPrimary(under: report.primary) }),
-            !desired.dueServices(for: status).isEmpty,
-            let lag = desired.describeLag(of: report.volume, lastUse: status.lastUse)
+            desired.rollout == nil, let lag = desired.describeLag(of: status)
         {
             warnings.append(lag)
         }

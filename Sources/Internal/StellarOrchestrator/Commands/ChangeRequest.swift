@@ -7,8 +7,10 @@ package struct ChangeRequest: Sendable {
     package let requester: Requester
     /// The content of the spec's files, by digest. Content that the app already has may be left out.
     package var files: [String: [UInt8]] = [:]
-    /// The values of secrets that a deploy uploads. A dry run uses only their names.
+    /// The values of secrets that a deploy uploads. A dry run may have only their names.
     package var secrets = SecretInput()
+    /// The project's files for volumes whose nodes the client could not reach.
+    package var seeds: [StoredSeed] = []
     /// Which image tags a deploy looks up again.
     package var pulls = ImagePulls()
     /// Lets a replica start on a new volume although an existing one is no longer used.

@@ -17,7 +17,7 @@ struct CommandChecks {
 
     /// The checks that come before placement, in a dry run and in a real one.
     func check(_ request: ChangeRequest, at stage: Stage) async throws {
-        let (command, secrets) = (request.command, request.secrets.values.keys)
+        let (command, secrets) = (request.command, request.secrets.values)
         let current = context.cache.current.apps[command.app]
         try checkAccess(for: request)
         try checkVersion(of: command.app, in: current, is: request.expectedVersion)
@@ -26,7 +26,9 @@ struct CommandChecks {
         var problems = CheckFailures()
         await problems.collect { try await checkCanRun(spec) }
         if stage != .beforeImport {
-            await problems.collect { try checkVolumesExist(of: spec, isDryRun: stage == .dryRun) }
+            await problems.collect {
+                try checkVolumesExist(of: spec, besides: request.seeds, isDryRun: stage == .dryRun)
+            }
             await problems.collect {
                 try await ImageResolver(context: context).checkLocalImages(for: command, given: current)
             }
@@ -60,6 +62,10 @@ struct CommandChecks {
             policy: context.policy
         )
         inputs.volumes = context.store.primaries(of: command.app)
+        inputs.seeds = request.seeds
+        if command.isDeployOrUpdate {
+            inputs.backup = try context.backupRule(for: command.app, choice: request.backsUp, by: request.requester)
+        }
         let plan = try ChangePlan(for: command, from: current, with: inputs) { id in
             current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
         }
@@ -92,6 +98,17 @@ struct CommandChecks {
             try CheckFailures(claims(of: App(name: command.app, services: next.services))).check()
         }
         try checkVolumes(of: next, replacing: plan.before, allowsEmpty: request.allowsEmptyVolumes)
+    }
+
+    /// Throws if a node would start the rollout without its first steps. Any node may come to drive it.
+    func checkNodesCanPrepare(_ plan: ChangePlan) async throws {
+        guard let first = plan.first, let rollout = first.rollout, rollout.isPreparing else { return }
+        let use: String =
+            "\(first.name) is offline, so \(rollout.backup == nil ? "its files" : "its backup") must wait for it"
+        guard let objection = FeatureLevel.objection(to: use, needing: 2, among: await context.members()) else {
+            return
+        }
+        throw AppError(.unavailable, objection)
     }
 
     /// Makes the scheduler's checks for a command that will not reach the scheduler.
@@ -181,11 +198,14 @@ struct CommandChecks {
 
     /// Throws unless the volumes that a deploy may not create are there.
     ///
-    /// - Parameter isDryRun: leaves out the seeded volumes, which the client creates after its dry run.
-    private func checkVolumesExist(of app: App, isDryRun: Bool) throws {
+    /// - Parameters:
+    ///   - seeds: the rollout creates their volumes.
+    ///   - isDryRun: leaves out the seeded volumes, which the client creates after its dry run.
+    private func checkVolumesExist(of app: App, besides seeds: [StoredSeed], isDryRun: Bool) throws {
         let catalog = context.cache.volumeCatalog(of: app.name)
-        let missing = app.services.flatMap(\.volumes).filter {
-            $0.scope != .replica && !catalog.exists(VolumeID(app: app.name, name: $0.name))
+        let missing = app.services.flatMap(\.volumes).filter { volume in
+            let id: VolumeID = VolumeID(app: app.name, name: volume.name)
+            return volume.scope != .replica && !catalog.exists(id) && !seeds.contains { $0.volume == id }
         }
         if let names = Set(missing.filter(\.isExternal).map { "\(app.name).\($0.name)" }).sorted().nonEmpty {
             let problem =

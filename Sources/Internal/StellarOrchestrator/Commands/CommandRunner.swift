@@ -13,7 +13,7 @@ package struct CommandRunner: Sendable {
     /// What a command without batches must wait for, and whether its release has yet to work.
     private typealias Started = (replicas: [ContainerID], goal: RolloutMonitor.Goal, isUnproven: Bool)
 
-    private let context: OrchestratorContext
+    let context: OrchestratorContext
     private let rollouts: RolloutController
     let pending: PendingCommands
 
@@ -137,7 +137,7 @@ package struct CommandRunner: Sendable {
         let current = await latest(request.command.app)
         try await checks.check(request, at: isBeforeImport ? .beforeImport : .dryRun)
         let command = try SecretCommands(context: context)
-            .preview(request.command, uploading: request.secrets.values.keys, empty: emptySecrets)
+            .preview(request.command, uploading: request.secrets.values, empty: emptySecrets)
         request.command = command
         if let spec = command.spec(given: nil) {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: request.files)
@@ -147,6 +147,7 @@ package struct CommandRunner: Sendable {
         }
         let placement = await context.scheduler.input(for: command.app, spec: command.spec(given: current))
         var plan = try checks.plan(request, from: current, digests: digests, placement)
+        try await checks.checkNodesCanPrepare(plan)
         if let next = plan.after {
             try await context.scheduler.checkPorts(of: next, since: current, isBeforeImport: isBeforeImport)
         }
@@ -156,12 +157,6 @@ package struct CommandRunner: Sendable {
             + plan.warnings
         if let next = plan.after, command.isDeployOrUpdate {
             plan.warnings += next.groupChanges(since: current, among: await context.nodes())
-            plan.backupReason = try context.reasonToBackUp(
-                current,
-                before: next,
-                choice: request.backsUp,
-                by: request.requester
-            )
         }
         return plan
     }
@@ -176,26 +171,6 @@ package struct CommandRunner: Sendable {
     package func confining(_ app: App, for requester: Requester) async -> App {
         guard !requester.apps.isEmpty else { return app }
         return requester.confining(app, replacing: await latest(app.name))
-    }
-
-    /// Builds the command that rolls an app back.
-    ///
-    /// - Parameter version: the release's number, or at least four digits of its id. If empty, see
-    ///   ``AppHistory/rollbackTarget(for:)``.
-    package func rollbackCommand(for name: String, to version: String) async throws -> AppCommand {
-        guard let desired = await latest(name) else { throw AppError.notFound(name) }
-        let history = AppHistory(of: name, in: context.store)
-        guard version.isEmpty else {
-            return .rollback(try history.release(version, replacing: desired, ids: RevisionIDs(context.store)))
-        }
-        // The user means the version that the app is leaving, not the one before it.
-        guard desired.rollout?.update?.isRollback != true, desired.rollout?.phase.failure?.ending != .rolledBack else {
-            throw AppError(.failedPrecondition, "\(name) is already rolling back (see: \(Remedy("why", name)))")
-        }
-        guard let target = history.rollbackTarget(for: desired) else {
-            throw AppError(.notFound, "\(name) has no earlier version that worked (see: \(Remedy("history", name)))")
-        }
-        return .rollback(target)
     }
 
     /// Cancels the earlier commands whose result a new one would discard, so that it need not wait for their pulls or backups.
@@ -248,7 +223,12 @@ package struct CommandRunner: Sendable {
             }
             let groups =
                 request.command.isDeploy ? desired.groupChanges(since: previous, among: await context.nodes()) : []
-            for warning in request.command.warnings(given: desired) + overcommit + groups {
+            // Only a command that chooses a version runs steps.
+            let lags: [String] =
+                if case .start = request.command {
+                    context.store.primaries(of: desired.name).compactMap(desired.describeLag)
+                } else { [] }
+            for warning in request.command.warnings(given: desired) + overcommit + groups + lags {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
@@ -317,7 +297,7 @@ package struct CommandRunner: Sendable {
         let digests = try await pending.unlessSuperseded(name, since: start) {
             try await images.digests(for: command, given: cache.apps[name], pulls: request.pulls, progress)
         }
-        var backup: (id: String, of: String?)?
+        var backup: (id: String?, of: String?)?
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)
             try pending.checkNotSuperseded(name, since: start)
@@ -325,22 +305,14 @@ package struct CommandRunner: Sendable {
                 try await schedule(request, from: previous, digests: digests, progress)
             }
             var desired = scheduled
-            // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
-            if command.isDeployOrUpdate,
-                let reason = try context.reasonToBackUp(
-                    previous,
-                    before: desired,
-                    choice: request.backsUp,
-                    by: request.requester
-                )
-            {
-                if backup == nil || backup?.of != previous?.release.hash {
+            try await checks.checkNodesCanPrepare(plan)
+            if let wanted = plan.backup {
+                // This comes after the checks and pulls, so that the backup lacks as few writes as possible.
+                if desired.rollout?.backup == nil, backup == nil || backup?.of != previous?.release.hash {
                     let id = try await pending.unlessSuperseded(name, since: start) {
-                        try await context.backUp(name, reason: reason, for: request.requester, progress)
+                        try await make(wanted, over: previous, for: request, progress)
                     }
                     backup = (id, previous?.release.hash)
-                    let advice = previous.map { " " + $0.advice(about: id) } ?? ""
-                    progress(SlotProgress(.note("Made backup \(id).\(advice)"), app: name))
                 }
                 if let previous { desired.deployBackup = previous.backupOfUnfinishedDeploy ?? backup?.id }
             }
@@ -364,6 +336,24 @@ package struct CommandRunner: Sendable {
             }
         }
         throw AppError.tooManyConflicts(name)
+    }
+
+    /// Makes the backup before anything is saved, so that a failure leaves no trace.
+    ///
+    /// - Returns: its id; nil if the deploy goes on without it.
+    private func make(
+        _ backup: DeployBackup,
+        over previous: DesiredApp?,
+        for request: ChangeRequest,
+        _ progress: ProgressHandler
+    ) async throws -> String? {
+        let name: String = request.command.app
+        do {
+            return try await context.make(backup, of: name, running: previous, for: request.requester, progress)
+        } catch let error as AppError {
+            guard let reason = backup.ending(of: name, after: error.message, progress) else { return nil }
+            throw AppError(error.code, reason)
+        }
     }
 
     /// Records in a new rollout what worked before it, and so must keep working.
@@ -507,45 +497,5 @@ package struct CommandRunner: Sendable {
             throw AppError(error.code, "\(error.message); Stellar will keep trying to remove it")
         }
         return records.version.command
-    }
-}
-
-extension AppHistory {
-    /// The release that a user has named by its number or id, as the target of a rollback.
-    fileprivate func release(_ version: String, replacing desired: DesiredApp, ids: RevisionIDs) throws -> Release {
-        let name = desired.name
-        var matches = revisions.filter { String($0.number) == version }
-        if matches.isEmpty, version.count >= 4 {
-            matches = revisions.filter { ids.id(for: $0.release.hash).hasPrefix(version) }
-        }
-        guard let target = matches.first(where: \.failure.isEmpty) ?? matches.first else {
-            throw AppError(.notFound, "\(name) has no version \(version) (see: \(Remedy("history", name)))")
-        }
-        let candidates = Set(matches.map { ids.id(for: $0.release.hash) }).sorted()
-        guard candidates.count == 1 else {
-            throw AppError(
-                .invalidArgument,
-                "\(version) matches several versions; use one of these ids: \(candidates.joined(separator: ", "))"
-            )
-        }
-        if desired.rollout == nil, desired.release.stop == nil, target.release.hasSameCode(as: desired.release) {
-            guard target.release.hash != desired.release.hash else {
-                throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
-            }
-            let advice = "A rollback keeps those; to change one: \(Remedy("secrets", "set", "\(name).NAME"))"
-            throw AppError(
-                .failedPrecondition,
-                "version \(target.number) of \(name) differs only in the values of secrets. \(advice)"
-            )
-        }
-        // A rollback runs no steps, so it must not be a way around one that failed.
-        guard target.failure.isEmpty || target.release.app.services.allSatisfy({ $0.deployRuns.isEmpty }) else {
-            throw AppError(
-                .failedPrecondition,
-                "version \(target.number) of \(name) failed, and a rollback would skip its pre_start steps and jobs. "
-                    + "To try it again, deploy it"
-            )
-        }
-        return target.release
     }
 }

@@ -1,40 +1,14 @@
-import StellarCore
+import Logging
+package import StellarCore
 import StellarState
+import StellarSystem
 import Synchronization
 
-extension DesiredApp {
-    /// The services that get a pulled image which has not run on their data yet, and so may migrate it.
-    ///
-    /// - Parameter hasRun: whether the image of a service has run on a volume.
-    fileprivate func upgradedServices(on existing: [VolumeID], hasRun: (Service, VolumeID) -> Bool) -> [String] {
-        let pinned = pinned
-        let upgraded = existing.flatMap { volume in
-            pinned.services(using: volume).filter { service in
-                service.isPulled && service.backsUp(volume) && !hasRun(service, volume)
-                    && service.volumes.contains { $0.name == volume.name && !$0.readOnly }
-            }
-        }
-        return Set(upgraded.map(\.name)).sorted()
-    }
-
-    /// Tells the user what a backup of this state is good for.
-    func advice(about backup: String) -> String {
-        app.backsUpAllData
-            ? "To undo this deploy with its data: \(Remedy("rollback", name, "--with-data"))"
-            : "To see which data it leaves out: \(Remedy("backups", "list", backup))"
-    }
-}
-
 extension OrchestratorContext {
-    /// Why a deploy must back up the app first; nil if it need not.
+    /// What decides whether a deploy backs up the app first; nil if it does not in any case.
     ///
     /// - Parameter choice: true for `--backup`, and false for `--no-backup`.
-    func reasonToBackUp(
-        _ previous: DesiredApp?,
-        before next: DesiredApp,
-        choice: Bool?,
-        by requester: Requester
-    ) throws -> String? {
+    func backupRule(for app: String, choice: Bool?, by requester: Requester) throws -> DeployBackup.Rule? {
         guard choice != false else { return nil }
         guard let settings = store.backupSettings else {
             guard choice == true else { return nil }
@@ -50,54 +24,70 @@ extension OrchestratorContext {
                 "--backup needs the admin role while backups are off; an admin can turn them on with: \(Remedy("backups", "setup", "URL"))"
             )
         }
-        let name = next.app.name
-        let existing = cache.volumeCatalog(of: name).claims.filter(\.hasData).map(\.volume)
-        if choice == true { return previous == nil && existing.isEmpty ? nil : "as requested" }
-        guard !settings.isOff, !settings.isRehearsal else { return nil }
-        let old = previous?.pinned
-        let upgraded = next.upgradedServices(on: existing) { service, volume in
-            if let old {
-                // A volume that was renamed has no users in the old version.
-                let users = old.services(using: volume).nonEmpty ?? old.services.filter { $0.name == service.name }
-                return users.contains(where: service.hasImage)
-            }
-            // The app is new, or was removed and has left its volumes.
-            let digests = store.get(name, from: Tables.imageUpdates)?.removed
-            return digests?.values.contains { $0 == ImageReference(service.image)?.digest } ?? true
-        }
-        return upgraded.first.map { "because \(name).\($0) gets a new image" }
+        guard choice == true || !settings.isOff && !settings.isRehearsal else { return nil }
+        return DeployBackup.Rule(
+            isRequested: choice == true,
+            volumes: cache.volumeCatalog(of: app).claims.filter(\.hasData).map(\.volume),
+            removedImages: store.get(app, from: Tables.imageUpdates)?.removed.map { Set($0.values) }
+        )
     }
 
-    /// Backs up an app that is about to be deployed, and returns the backup's id.
-    func backUp(
-        _ app: String,
-        reason: String,
+    /// Makes the backup before a deploy, and returns its id.
+    ///
+    /// - Parameter running: the app before the deploy; nil if only its volumes exist.
+    /// - Throws: an ``AppError`` whose message is a clause that `requester` may read.
+    func make(
+        _ backup: DeployBackup,
+        of app: String,
+        running: DesiredApp?,
         for requester: Requester,
         _ progress: ProgressHandler
     ) async throws -> String {
-        progress(SlotProgress(.note("Backing up \(app) first, \(reason)."), app: app))
+        func note(_ text: String) { progress(SlotProgress(.note(text), app: app)) }
+        let subject: String = backup.volumes?.map(\.description).joined(separator: ", ") ?? app
+        note("Backing up \(subject) first, \(backup.reason).")
         do {
             guard let backUp = appBackup.withLock({ $0 }) else { throw AppError(.unavailable, "the node is starting") }
-            return try await backUp(app) { progress(SlotProgress(.note($0), app: app)) }
+            let id: String = try await backUp((app, backup.volumes), note)
+            let advice: String? = running.map {
+                $0.app.backsUpAllData
+                    ? " To undo this deploy with its data: \(Remedy("rollback", app, "--with-data"))"
+                    : " To see which data it leaves out: \(Remedy("backups", "list", id))"
+            }
+            note("Made backup \(id).\(advice ?? "")")
+            return id
         } catch  where !Task.isCancelled {
+            let cause: String = StellarError(of: error).message
+            logger.warning("the backup before a deploy failed", metadata: ["app": "\(app)", "reason": "\(cause)"])
             // The cause can name the storage's address and user.
-            let cause =
-                requester.isAdmin
-                ? ": \(StellarError(of: error).message)"
-                : " (an admin can see why with: \(Remedy("backups", "run", app)))"
-            throw AppError(
-                .failedPrecondition,
-                "\(app) was not changed, because its backup failed\(cause). "
-                    + "To deploy without one, add --no-backup"
-            )
+            let details: String =
+                requester.isAdmin ? ": \(cause)" : " (an admin can see why with: \(Remedy("backups", "run", app)))"
+            throw AppError(.failedPrecondition, "its backup failed\(details)")
         }
     }
 
-    /// Backs up an app and returns the backup's id. `note` tells the user about a delay.
-    package typealias AppBackup = @Sendable (_ app: String, _ note: (String) -> Void) async throws -> String
+    /// Backs up an app, or only some of its volumes, and returns the backup's id. `note` tells the user about a delay.
+    package typealias AppBackup =
+        @Sendable (_ scope: (app: String, volumes: [VolumeID]?), _ note: (String) -> Void) async throws -> String
 
     /// Sets the function that backs up an app. The backup module depends on this one.
     package func backUpApps(with body: @escaping AppBackup) {
         appBackup.withLock { $0 = body }
+    }
+}
+
+extension DeployBackup {
+    /// Decides what a failure of this backup means for the deploy.
+    ///
+    /// - Parameter problem: the message of the error from `OrchestratorContext.make`.
+    /// - Returns: the reason why the deploy ends; nil if it goes on, in which case the user has been warned.
+    func ending(of app: String, after problem: String, _ progress: ProgressHandler) -> String? {
+        guard !isRequired else {
+            return "\(app) was not changed, because \(problem). To deploy without one, add --no-backup"
+        }
+        progress(
+            SlotProgress(.warning("\(app) is deployed without a way back to its data, because \(problem)"), app: app)
+        )
+        return nil
     }
 }

@@ -74,17 +74,20 @@ package struct SecretCommands: Sendable {
         return pinned
     }
 
-    /// Pins the secrets for a dry run, which has only the names of the values that a deploy would upload.
+    /// Pins the secrets without storing anything.
     ///
-    /// - Parameter empty: the names of the values that are known to be empty.
+    /// - Parameters:
+    ///   - values: those that the deploy would upload. A dry run may have only their names, and then assumes no change.
+    ///   - empty: the names of the values that are known to be empty.
     func preview(
         _ command: AppCommand,
-        uploading names: some Sequence<String>,
+        uploading values: [String: [UInt8]],
         empty: Set<String> = []
     ) throws -> AppCommand {
         var secrets = secrets(of: command.app)
-        var input = SecretInput()
-        for name in names where secrets.versions[name] == nil || empty.contains(name) { input.values[name] = [] }
+        let input = SecretInput(
+            values: values.filter { !$1.isEmpty || secrets.versions[$0] == nil || empty.contains($0) }
+        )
         return try pin(command, in: &secrets, input: input)
     }
 

@@ -72,6 +72,10 @@ struct RolloutDriver {
     private mutating func run(wokenBy alarm: Alarm) async throws {
         while let (desired, version) = try await dispatchLatest() {
             guard try await isReadyToJudge(desired, version) else { continue }
+            guard desired.rollout?.isPreparing != true else {
+                try await prepare(desired)
+                continue
+            }
             // A postponed replica counts again if it is the last reachable one of its service.
             let tested = Set(await monitor.reachable(awaited).map(\.id.service))
             deferred = deferred.filter { tested.contains($0.key.service) }
@@ -105,15 +109,8 @@ struct RolloutDriver {
         guard !supplied.isSuperset(of: nodes.map(\.id)), watcher == nil || nodes.allSatisfy(\.distance.isDistant) else {
             return true
         }
-        let (context, name, progress) = (context, name, progress)
-        let problem: String? = try await race {
+        let problem: String? = try await unlessReplaced(giving: "the app has changed") { [context, progress] in
             try await context.scheduler.supplyImages(of: desired, to: nodes, progress)
-        } against: {
-            // A newer command must not wait for a long transfer.
-            while context.cache.current.versions[name]?.command == version.command {
-                try await context.clock.sleep(for: RolloutMonitor.period)
-            }
-            return "the app has changed"
         }
         if let problem {
             guard context.cache.current.versions[name] == version else { return false }
@@ -125,6 +122,42 @@ struct RolloutDriver {
             if watcher == nil, !failures.isEmpty { dispatched = nil }
         }
         return false
+    }
+
+    /// Runs the rollout's first steps, and stores their outcome.
+    private mutating func prepare(_ desired: DesiredApp) async throws {
+        let preparation: RolloutPreparation = RolloutPreparation(desired: desired, context: context, progress: progress)
+        let outcome: RolloutPreparation.Outcome? = try await unlessReplaced(giving: nil) { try await preparation.run() }
+        // An override may have arrived meanwhile, which is no reason to make the backup again.
+        let cache: AppCache = context.cache.current
+        guard let outcome, var latest = cache.apps[name], let version = cache.versions[name],
+            version.command == command, latest.rollout?.isPreparing == true
+        else { return }
+        switch outcome {
+        case .waiting(let reason): try await waitForLink(because: reason)
+        case .failed(let reason):
+            let service: String? = latest.rollout?.stages.keys.min() ?? latest.app.services.first?.name
+            try await abort(latest, version, service: service ?? "", because: reason)
+        case .finished(let backup):
+            latest.rollout?.seeds = []
+            latest.rollout?.backup = nil
+            latest.deployBackup = latest.deployBackup ?? backup
+            try await write(latest, after: version)
+            restartDeadlines()
+        }
+    }
+
+    /// Runs slow work, such as a transfer, for which a newer command must not wait.
+    private func unlessReplaced<Value: Sendable>(
+        giving substitute: Value,
+        _ body: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
+        try await race(body) { [context, name, command] in
+            while context.cache.current.versions[name]?.command == command {
+                try await context.clock.sleep(for: RolloutMonitor.period)
+            }
+            return substitute
+        }
     }
 
     /// Keeps the time of a wait from counting against the release.
@@ -212,10 +245,10 @@ struct RolloutDriver {
             } else if desired.release.stop != nil {
                 "which is what an earlier failed deploy has left (see: \(Remedy("why", name)))"
             } else if let id = stillFailingReplica(of: desired) {
-                "but \(id) fails with that version too (see: \(Remedy("why", name)))"
+                "but \(id) fails with that version too (see: \(Remedy("why", name)))" + desired.offerOfEarlierData
             } else if let url = await context.environment.checkURLs(of: desired).first(where: { $0.status == 500 })?.url
             {
-                "but \(url) responds with status 500 on that version too"
+                "but \(url) responds with status 500 on that version too" + desired.offerOfEarlierData
             } else {
                 stopped ?? "which is running"
             }
@@ -366,6 +399,10 @@ struct RolloutDriver {
             for run in finished {
                 let message = "\(desired.describeStep(of: run.replica.service)) succeeded"
                 report(.stopped, of: run.replica.service, in: desired, message, log: run.output)
+                // This comes before the write, so that a driver that takes over repeats it.
+                if next.rollout?.stages[run.replica.service]?.steps.isEmpty != false {
+                    await context.recordStep(of: run.replica.service, in: desired)
+                }
             }
             lastStageProgress = now
             try await write(next, after: version)

@@ -381,14 +381,16 @@ package struct VolumeCommands: Sendable {
         _ = try await availableNode(node)
         let relocation = await relocation(of: reports.map(\.volume), to: node)
         let desired = context.cache.current.apps[reports[0].volume.app]
-        let lags = reports.compactMap { report in
+        let lags = reports.compactMap { report -> String? in
             let source: VolumeStatus? =
                 switch action {
                 case .promote: report.holders.first { $0.node == node }?.status
                 case .undelete(let id): context.store.trashedVolumes().first { $0.item.id == id }?.item.status
                 default: nil
                 }
-            return desired?.describeLag(of: report.volume, lastUse: source?.lastUse)
+            var data: VolumeStatus = source ?? VolumeStatus(blank: report.volume)
+            data.steps = data.steps ?? StepLog()
+            return desired?.describeLag(of: data)
         }
         guard isConfirmed || losses.isEmpty && relocation.notes.isEmpty else {
             let risk = losses.isEmpty ? "" : ", because this can lose data: \(losses.joined(separator: "; "))"

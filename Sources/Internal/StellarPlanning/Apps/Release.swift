@@ -59,8 +59,6 @@ package struct Release: Sendable, Hashable, Codable {
     /// The endpoints of both versions, if a stop has mixed them. A service may rely on another one's password, so the proxy
     /// keeps their restrictions until the whole app is deployed.
     @OmittedIfEmpty package var mixedEndpoints: [App] = []
-    /// The ``VolumeStatus/rewind`` of each volume that this release's deploy prepared again.
-    @OmittedIfEmpty package var caughtUp: Set<String> = []
 
     package init(app: App, images: [String: String] = [:]) {
         self.app = app
@@ -93,11 +91,15 @@ package struct Release: Sendable, Hashable, Codable {
         return String(fingerprint(of: AppFile.node(of: app).text(indented: false)).prefix(8))
     }
 
-    /// Whether two releases differ only in their replica counts and the values of their secrets.
+    /// Whether two releases differ only in their replica counts, the values of their secrets and their site's deploy ID.
     package func hasSameCode(as other: Release) -> Bool {
-        upgradedReplicas == other.upgradedReplicas
-            && Self.hash(of: app.withoutSecretVersions, images)
-                == Self.hash(of: other.app.withoutSecretVersions, other.images)
+        upgradedReplicas == other.upgradedReplicas && codeHash == other.codeHash
+    }
+
+    private var codeHash: String {
+        var code: App = app.withoutSecretVersions
+        code.labels[Site.deployLabel] = nil
+        return Self.hash(of: code, images)
     }
 
     /// Gives the services and ``upgradedReplicas`` that use these secrets the given versions.

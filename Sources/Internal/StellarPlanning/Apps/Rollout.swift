@@ -103,6 +103,10 @@ package struct Rollout: Sendable, Hashable, Codable {
     @OmittedIfEmpty package var untested: Set<ContainerID> = []
     /// The URLs and published ports that did not work before the deploy. They do not count against it.
     @OmittedIfEmpty package var failingRoutes: Set<String> = []
+    /// The project's files that the nodes of their volumes have yet to fetch.
+    @OmittedIfEmpty package var seeds: [StoredSeed] = []
+    /// The backup that has yet to be made, because the app's nodes were offline.
+    package var backup: DeployBackup?
 
     package init(_ phase: Phase, former: [Source] = []) {
         self.phase = phase
@@ -111,6 +115,9 @@ package struct Rollout: Sendable, Hashable, Codable {
 
     /// The data of the phase `updating`; nil in the others.
     package var update: Update? { if case .updating(let update) = phase { update } else { nil } }
+
+    /// Whether the ``seeds`` or the ``backup`` are still to come. Until then, every changed service waits in its stage.
+    package var isPreparing: Bool { backup != nil || !seeds.isEmpty }
 
     /// Whether the app had no working release before this rollout.
     package var isFirstStart: Bool { phase == .starting || restored != nil }

@@ -50,6 +50,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         var policy = PrivilegePolicy()
         /// The app's primary volumes.
         package var volumes: [VolumeStatus] = []
+        /// nil if the command makes no backup in any case.
+        package var backup: DeployBackup.Rule?
+        /// The project's files that the client could not send to the nodes of their volumes.
+        package var seeds: [StoredSeed] = []
 
         package init(
             digests: [String: String],
@@ -215,7 +219,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     /// Computes the app's state after the command.
     ///
-    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:isRollback:extent:)``.
+    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:rollingBackWith:extent:backup:seeds:)``.
     ///
     /// - Returns: nil if the app is deleted.
     /// - Throws: ``AppError`` if the command does not fit the current state, or a replica cannot be placed.
@@ -250,9 +254,12 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         if case .changeSecret = self { try current?.checkNoRollout() }
         if var replaced = replacingRelease(of: current, stamp: inputs.stamp) {
             replaced.release.images.merge(inputs.digests) { known, new in isDeploy ? new : known }
-            if isDeploy { replaced.catchUp(with: inputs.volumes, after: current, extent: extent) }
             var next = try DesiredApp(deploying: replaced.release, over: current, with: inputs, choosesGroup: isDeploy)
             if scope == .sequel { next.isRestricted = replaced.isRestricted }
+            if let current, isDeploy || isRollback {
+                let due: Set<String> = next.servicesToCatchUp(with: inputs.volumes, after: current, extent: extent)
+                next.recreate(due, after: current, extent: extent)
+            }
             return next
         }
         guard var next = current, self != .delete(app) else { return nil }

@@ -15,8 +15,8 @@ package struct ChangePlan: Sendable {
     /// The ports that would become public, and those that some nodes would no longer forward.
     package var ports: (opened: [PortChange], closed: [PortChange]) = ([], [])
     package var warnings: [String] = []
-    /// Why the deploy backs up the app first; nil if it does not.
-    package var backupReason: String?
+    /// The backup that comes before any change. The command makes it, unless it is the ``Rollout/backup`` of ``first``.
+    package private(set) var backup: DeployBackup?
 
     /// Computes the plan, without any I/O.
     ///
@@ -37,11 +37,22 @@ package struct ChangePlan: Sendable {
         }
         try command.extent.check(spec, over: before, under: inputs.policy)
         let running = before?.retiring(before: after, rerunsUnchanged: command.occasion == .requested, status: status)
+        backup = inputs.backup?.backup(from: before, to: after, inputs.placement)
+        let due: Set<String>? = (command.isRollback ? before : nil).map {
+            after.servicesToCatchUp(with: inputs.volumes, after: $0, extent: command.extent)
+        }
+        // An unfinished deploy may have stored the same files.
+        let seeded: [VolumeID: Volume] = spec.seededVolumes
+        let inherited: [StoredSeed] = (before?.rollout?.seeds ?? []).filter { old in
+            seeded[old.volume]?.seed == old.digest && !inputs.seeds.contains { $0.volume == old.volume }
+        }
         var first = try after.firstBatch(
             from: running,
             inputs.placement,
-            isRollback: command.isRollback,
-            extent: command.extent
+            rollingBackWith: due,
+            extent: command.extent,
+            backup: backup,
+            seeds: inherited + inputs.seeds
         )
         let risk = command.isRollback ? before?.migrationRisk(returningTo: after.release) : nil
         // If the earlier release cannot read the data, the app must get back the deploy that this command cancels.

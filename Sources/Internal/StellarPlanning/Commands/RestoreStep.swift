@@ -25,7 +25,10 @@ package struct RestoreStep: Sendable, Hashable, Codable {
             throw AppError(.aborted, "app \(name) was removed, or a newer restore has taken over")
         }
         if definition == nil, attempt == nil { next = try next.endingUpdate(inputs.placement) }
-        next.createdAt = current?.createdAt ?? (hold?.source == name ? next.createdAt : inputs.now)
+        let createdAt: Int64 = current?.createdAt ?? (hold?.source == name ? next.createdAt : inputs.now)
+        // The release is from the history of another app: the original of a copy, or an earlier one of this name.
+        if createdAt != next.createdAt { next.release.parent = nil }
+        next.createdAt = createdAt
         next.restore = hold
         next.rollout = nil
         next.lastFailure = nil

@@ -39,7 +39,8 @@ package struct DeployEnding {
     package func next(_ input: PlacementInput) -> DesiredApp {
         switch desired.rollout?.phase {
         case .updating:
-            if let objection {
+            // Nothing has changed while the rollout is preparing.
+            if desired.rollout?.isPreparing == false, let objection {
                 let text = "\(reason). \(name) was not rolled back, because \(objection)"
                 return stop(because: text, input)
             }
@@ -387,10 +388,16 @@ extension DesiredApp {
         var advice = "Fix the cause and deploy again"
         if isFirst {
             advice += ", or remove the app: \(Remedy("rm", name))"
-        } else if release.stop?.mayHaveMigrated == true, deployBackup != nil, app.backsUpAllData {
-            advice += ". To go back with the data from before the deploy: \(Remedy("rollback", name, "--with-data"))"
+        } else if release.stop?.mayHaveMigrated == true {
+            advice += offerOfEarlierData
         }
         return ([failure.reason] + versions + [advice]).joined(separator: ". ")
+    }
+
+    /// A sentence to append to an error if the backup before the deploy can undo a migration; otherwise empty.
+    package var offerOfEarlierData: String {
+        guard deployBackup != nil, app.backsUpAllData else { return "" }
+        return ". To go back with the data from before the deploy: \(Remedy("rollback", name, "--with-data"))"
     }
 }
 

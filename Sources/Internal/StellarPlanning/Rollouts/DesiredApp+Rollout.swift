@@ -6,37 +6,84 @@ import enum StellarStore.StoreLimits
 extension DesiredApp {
     /// The first batch of the deploy that leads from `previous` to this state.
     ///
-    /// - Parameter isRollback: whether the command is `sctl rollback`, which runs no `pre_start` steps or jobs.
+    /// - Parameters:
+    ///   - due: for `sctl rollback`, the only services whose `pre_start` steps or jobs run; nil for any other command.
+    ///   - backup: the backup before the deploy. The rollout makes it if the command cannot.
+    ///   - seeds: the files that the rollout must deliver first.
     func firstBatch(
         from previous: DesiredApp?,
         _ input: PlacementInput,
-        isRollback: Bool = false,
-        extent: DeployExtent = DeployExtent()
+        rollingBackWith due: Set<String>? = nil,
+        extent: DeployExtent = DeployExtent(),
+        backup: DeployBackup? = nil,
+        seeds: [StoredSeed] = []
     ) throws -> DesiredApp {
-        if !isRollback { try checkStepsCanRun(after: previous) }
+        if due == nil { try checkStepsCanRun(after: previous) }
         let isFirst = previous == nil || previous?.rollout?.isFirstStart == true
-        let phase: Rollout.Phase = isFirst ? .starting : .updating(Rollout.Update(isRollback: isRollback))
+        let phase: Rollout.Phase = isFirst ? .starting : .updating(Rollout.Update(isRollback: due != nil))
         let started = previous.map { rollout(from: $0, phase) } ?? self
         func batch(holdsAll: Bool) throws -> DesiredApp {
-            try started.staged(after: previous, phase, extent: extent, holdsAll: holdsAll).nextBatch(
+            try started.staged(after: previous, phase, extent: extent, only: due, holdsAll: holdsAll).nextBatch(
                 input,
                 isFirst: true
             )
         }
+        let available: Set<String> = input.cordoned.union(input.nodes.map(\.id))
         var first = try batch(holdsAll: false)
-        // The nodes have not pulled the new images. The old version must keep running until they have.
-        if first.canRollBack, first.isWaitingForAllNodes(available: input.cordoned.union(input.nodes.map(\.id))) {
+        if !seeds.isEmpty || backup != nil && first.isCutOff(from: available) {
+            first = try batch(holdsAll: true)
+            first.rollout = first.rollout ?? Rollout(phase, former: previous?.sources(of: [], in: phase) ?? [])
+            first.rollout?.seeds = seeds
+            first.rollout?.backup = backup
+        } else if first.canRollBack, first.isWaitingForAllNodes(available: available) {
+            // The nodes have not pulled the new images. The old version must keep running until they have.
             first = try batch(holdsAll: true)
         }
-        guard first.rollout != nil else { return first }
-        // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
-        // rolling update and replace all replicas at once.
-        guard first.encoded.count > StoreLimits.value else { return first }
-        guard first.rollout?.stages.isEmpty == false else { return self }
-        throw AppError(
-            .invalidArgument,
-            "\(app.name) is too large to deploy in dependency order; split it, or remove depends_on, pre_start and jobs"
+        if first.canRollBack, let target = previous?.rollbackTarget(withSecretsInheritedBy: self) {
+            first.rollout?.former.insert(Rollout.Source(target), at: 0)
+        }
+        // A rollout stores the old and the new release in one record.
+        guard first.rollout != nil, first.encoded.count > StoreLimits.value else { return first }
+        // The way back must stay open, even if it replaces all replicas at once.
+        if due != nil, first.rollout?.stages.isEmpty == true { return self }
+        let problem: String =
+            "\(name) is too large for a rolling update, which stores its old and new settings in at most "
+            + "\(HumanSize.format(UInt64(StoreLimits.value))). Split the app, or move large values into configs or secrets"
+        let canStop: Bool = first.rollout?.stages.isEmpty == true && !app.services.contains(where: \.isGlobal)
+        let advice: String =
+            ". To update it with downtime and without a rollback, run \(Remedy("stop", name)), repeat this command, and run "
+            + "\(Remedy("start", name))"
+        throw AppError(.invalidArgument, problem + (canStop ? advice : ""))
+    }
+
+    /// The ``rollbackTarget`` with the values of secrets that this unfinished rollout was setting, if it changes nothing else
+    /// and `next` only inherits them. A failure of `next` then says nothing against those values.
+    private func rollbackTarget(withSecretsInheritedBy next: DesiredApp) -> Release? {
+        guard var target = rollbackTarget else { return nil }
+        let (old, later): ([String: String], [String: String]) = (
+            target.app.secretVersions, next.release.app.secretVersions
         )
+        let inherited: [String: String] = release.app.secretVersions.filter { name, version in
+            old[name] ?? version != version && later[name] ?? version == version
+        }
+        guard !inherited.isEmpty else { return nil }
+        func containers(_ app: App) -> [String: [SpecificationHash]] {
+            Dictionary(app.services.map { ($0.name, $0.runHashes) }) { first, _ in first }
+        }
+        guard containers(target.pinned.withoutSecretVersions) == containers(release.pinned.withoutSecretVersions),
+            containers(next.release.pinned) != containers(release.pinned)
+        else { return nil }
+        target.pinSecrets(to: inherited)
+        return target
+    }
+
+    /// The app as it runs while its rollout ``Rollout/isPreparing``; otherwise this state.
+    package var unprepared: DesiredApp {
+        guard rollout?.isPreparing == true, let running = rollbackTarget else { return self }
+        var state: DesiredApp = self
+        state.release = running
+        state.rollout = nil
+        return state.withoutRemovedServices
     }
 
     /// The start of a rolling update: replicas that need a new container still have their old spec and node.
@@ -158,6 +205,7 @@ extension DesiredApp {
     /// Whether a deploy cannot go on, because a service that it changes has no replica on a reachable node.
     package func isWaitingForNode(available: Set<String>) -> Bool {
         guard rollout?.phase != .starting else { return isCutOff(from: available) }
+        if rollout?.isPreparing == true, isCutOff(from: available) { return true }
         return canRollBack
             && app.services.contains { isAbsent($0.name, available: available) && changesContainers(of: $0.name) }
     }
@@ -289,7 +337,7 @@ extension DesiredApp {
 
     /// Whether a rollout can start an extra replica of `service` before stopping an old one. The service must allow it, and
     /// the extra replica's higher number must not make the container id too long.
-    private func startsFirst(_ service: Service, _ input: PlacementInput) -> Bool {
+    func startsFirst(_ service: Service, _ input: PlacementInput) -> Bool {
         // Two replicas can share the project's files as long as they only read them.
         var service = service
         service.volumes.removeAll { !$0.source.isEmpty && ($0.readOnly || input.unchangedVolumes.contains($0.name)) }

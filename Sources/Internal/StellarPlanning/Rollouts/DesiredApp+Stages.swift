@@ -6,13 +6,18 @@ import struct StellarStore.StoreStamp
 extension DesiredApp {
     /// Adds a stage for each changed service that has to wait before its replicas start or are replaced.
     ///
-    /// `sctl rollback` runs no steps, because the migrations of an older release must not run again.
-    ///
-    /// - Parameter holdsAll: whether every changed service gets a stage, so that nothing changes until a driver says so.
+    /// - Parameters:
+    ///   - due: for `sctl rollback`, the services whose steps the data lacks. The other steps of an older release must not run
+    ///     again.
+    ///   - holdsAll: whether every changed service gets a stage, so that nothing changes until a driver says so.
     /// - Precondition: `self` is the result of ``rollout(from:_:)``.
-    func staged(after previous: DesiredApp?, _ phase: Rollout.Phase, extent: DeployExtent, holdsAll: Bool) -> DesiredApp
-    {
-        let runsSteps = Rollout(phase).update?.isRollback != true
+    func staged(
+        after previous: DesiredApp?,
+        _ phase: Rollout.Phase,
+        extent: DeployExtent,
+        only due: Set<String>?,
+        holdsAll: Bool
+    ) -> DesiredApp {
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
         var changed: [String: Rollout.Stage] = [:]
         var awaitedJobs: Set<String> = []
@@ -23,13 +28,14 @@ extension DesiredApp {
             let isNew = !started.contains(service.name) || old?.job != nil && service.job == nil
             guard !isSame || isNew || unfinished != nil || rollout?.isChanging(service.name) == true else { continue }
             var stage = Rollout.Stage(isNew: isNew, steps: [])
+            let runsSteps: Bool = due?.contains(service.name) ?? true
             if runsSteps, isSame, let unfinished {
                 // The same deploy was interrupted. Keep its progress, so that a step that is running does not run twice.
                 stage.steps = unfinished.steps
                 stage.run = unfinished.run
             } else if runsSteps, !isSame || isNew && previous?.override(of: service.name).isStopped != true {
                 stage.steps = Array(service.deployRuns.indices)
-                awaitedJobs.formUnion(app.jobs(awaitedBy: service).filter(extent.includes))
+                if due == nil { awaitedJobs.formUnion(app.jobs(awaitedBy: service).filter(extent.includes)) }
             }
             changed[service.name] = stage
         }
@@ -177,7 +183,7 @@ extension App {
 
 extension Service {
     /// The hashes of the service's container and of the containers that a deploy of it runs.
-    fileprivate var runHashes: [SpecificationHash] { ([self] + deployRuns).map(SpecificationHash.init) }
+    var runHashes: [SpecificationHash] { ([self] + deployRuns).map(SpecificationHash.init) }
 }
 
 /// Moves the stages of a rollout forward. It is a pure function of the stored state and the reports of the nodes.

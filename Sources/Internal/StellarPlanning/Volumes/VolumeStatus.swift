@@ -58,11 +58,20 @@ package struct VolumeStatus: StoredValue {
     package var lastFreezeMilliseconds: UInt32?
     /// Whether a restore has emptied the volume for a dump, and has not finished loading it.
     @OmittedIfEmpty package var awaitsDump = false
-    /// nil until a deploy has finished with this data.
+    /// The last release that the data fitted; nil until a deploy has finished with this data, and while one may migrate it.
     package var lastUse: LastUse?
-    /// Set to a random token when the data is exchanged for that of another time. ``lastUse`` then stays as it is until a
-    /// release fits the data, or has the token in ``Release/caughtUp``.
-    package var rewind: String?
+    /// The choice that the seeds of the volume were uploaded with, for deploys that cannot reach its node.
+    package var untracked: UntrackedFiles?
+    private var stepLog: StepLog?
+    /// Version 0.6 had no log, and set this on data that may be older than the app's release.
+    private var rewind: String?
+
+    /// What has run on the data. It is nil for a primary that is new, or from version 0.6, and so has had every step of the
+    /// running release; see ``DesiredApp/inspecting(_:)``.
+    package var steps: StepLog? {
+        get { stepLog ?? (role == .primary && rewind == nil ? nil : StepLog()) }
+        set { (stepLog, rewind) = (newValue, nil) }
+    }
 
     package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
         self.claim = claim
@@ -75,6 +84,12 @@ package struct VolumeStatus: StoredValue {
         let claim = VolumeClaim(volume: volume, id: "", epoch: 0, generation: 0, node: nil)
         self.init(claim: claim, role: .diverged, createdAt: 0)
         needsAdmin = true
+    }
+
+    /// The status of data on which nothing is known to have run, for comparing it with a release.
+    package init(blank volume: VolumeID) {
+        self.init(unidentified: volume)
+        steps = StepLog()
     }
 
     package var isUnidentified: Bool { claim.id.isEmpty }

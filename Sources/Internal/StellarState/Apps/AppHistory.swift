@@ -205,10 +205,12 @@ package struct AppHistory {
     /// The release that a rollback from `next` returns to. It has worked, and has other code.
     private func parent(of next: Release, from source: Revision.Source, replacing previous: DesiredApp?) -> Release.ID?
     {
-        // A second rollback goes further back.
-        if case .version = source { return next.parent }
-        // A cluster restore brings back the history before the app.
-        guard let previous else { return self[next.parent]?.release.id }
+        switch source {
+        // The earlier release takes its old place, so that the next rollback goes further back, and never forward.
+        case .version, .backup: return next.parent
+        case .project, .currentVersion: break
+        }
+        guard let previous else { return nil }
         guard previous.rollout?.isFirstStart != true else { return previous.release.parent }
         let settled = previous.rollbackTarget ?? previous.release
         // The parent of a stopped release is the same version again if this deploy undoes it.

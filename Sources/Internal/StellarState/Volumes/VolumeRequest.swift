@@ -39,11 +39,15 @@ package struct VolumeRequest: StoredValue {
         case inspect
         /// Updates ``VolumeStatus/upgrades``, before a failed deploy is rolled back.
         case findWrites
+        /// Adds a step that has just succeeded to ``VolumeStatus/steps``.
+        case record(step: StepLog.Step)
+        /// Adds a seed from an image that the node has pulled, and creates the volume if it is new. No data changes yet.
+        case add(seed: StoredSeed)
 
         /// Whether the action is a step between nodes, which users may not request directly.
         package var isInternal: Bool {
             switch self {
-            case .prepare, .commit, .discard, .accept, .inspect, .findWrites: true
+            case .prepare, .commit, .discard, .accept, .inspect, .findWrites, .record, .add: true
             case .create, .delete, .purge, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
             }
         }
@@ -80,7 +84,10 @@ package struct VolumeRequest: StoredValue {
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
-        case .create, .delete, .purge, .promote, .confirm, .reset, .copy, .move, .accept, .inspect, .findWrites: break
+        case .add(let seed): isValid = isValid && volumes == [seed.volume]
+        case .create, .delete, .purge, .promote, .confirm, .reset, .copy, .move, .accept, .inspect, .findWrites,
+            .record:
+            break
         }
         guard isValid, Set(named.map(\.app)).count == 1 else {
             throw StellarError(.invalidArgument, "invalid volume request")

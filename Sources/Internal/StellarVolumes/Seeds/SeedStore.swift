@@ -42,6 +42,13 @@ package struct SeedStore: Sendable {
 
     package var applied: String? { read("applied").map { String(decoding: $0, as: UTF8.self) } }
 
+    package func has(_ digest: String) -> Bool { access("\(directory)/\(digest).manifest", F_OK) == 0 }
+
+    /// The remembered choice. After the files have been sent once, it is never to send them again.
+    package var untrackedFiles: UntrackedFiles? {
+        read("untracked").map { UntrackedFiles(rawValue: String(decoding: $0, as: UTF8.self)) ?? .never }
+    }
+
     /// Whether the volume has nothing but the files of its seed.
     package func isUnchanged() throws(StellarError) -> Bool {
         guard let manifest = manifest(applied) else { return try folders.isBlank(id) }
@@ -63,17 +70,24 @@ package struct SeedStore: Sendable {
         return base
     }
 
+    /// - Parameter keepsUntracked: Whether the untracked files of the current seed stay, although `new` lacks them.
     package func plan(
         _ new: SeedManifest,
         overwrites: Bool,
-        untracked: UntrackedFiles?
+        untracked: UntrackedFiles?,
+        keepsUntracked: Bool = false
     ) throws(StellarError) -> SeedPlan {
         let (tree, old) = (try tree(), manifest(applied))
         let isUnchanged = old.map(tree.equals) ?? false
-        let changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
+        var changes = SeedChange.all(from: old, to: new).filter { !$0.keepsContent }
+        func isKept(_ change: SeedChange) -> Bool {
+            keepsUntracked && change.new == nil && change.old?.isTracked == false
+        }
+        let kept: [SeedManifest.Path] = changes.filter(isKept).map(\.path)
+        changes.removeAll(where: isKept)
         return SeedPlan(
             changes.map { ($0, tree.isJournal($0.path) ? .obstacle : isUnchanged ? .old : tree.find($0)) },
-            protected: paths("protected"),
+            protected: paths("protected").union(kept),
             overwrites: overwrites
         ) { change in
             if change.new == nil, change.old?.isTracked != true, untracked != .always { return true }

@@ -1,0 +1,62 @@
+/// The migrations and other steps that have run on a volume's data. It is stored, copied and backed up with that data.
+package struct StepLog: Sendable, Hashable, Codable {
+    /// The job or the `pre_start` steps of one version of a service, or one version of the project's files in a volume.
+    package struct Step: Sendable, Hashable, Codable {
+        var hash: String
+        /// The code that the step belongs to. In a log, it is nil until a deploy of that code has succeeded.
+        var generation: Generation?
+
+        /// The step that puts a seed into a volume.
+        package init(seed: String) { hash = seed }
+
+        init(hash: String, generation: Generation? = nil) {
+            self.hash = hash
+            self.generation = generation
+        }
+    }
+
+    /// Orders the code of an app from old to new. Version numbers cannot, because a rollback gives old code a new number.
+    struct Generation: Sendable, Hashable, Comparable, Codable {
+        /// See ``DesiredApp/createdAt``. An app that is removed and deployed again counts its versions from 1.
+        var createdAt: Int64
+        /// The number of the ``Release/parent``, which rollbacks and restores keep.
+        var parent: Int
+
+        static func < (left: Generation, right: Generation) -> Bool {
+            (left.createdAt, left.parent) < (right.createdAt, right.parent)
+        }
+    }
+
+    /// How many steps are kept besides those that were added last. That covers the history of an app with several migrations.
+    private static let limit: Int = 64
+
+    /// Oldest first.
+    private var steps: [Step] = []
+
+    package init() {}
+
+    package func contains(_ step: Step) -> Bool { steps.contains { $0.hash == step.hash } }
+
+    /// Whether a step must run. It need not if newer code has prepared the data, and might then fail or do harm.
+    func lacks(_ step: Step) -> Bool { !contains(step) && !isAhead(of: step) }
+
+    /// Whether newer code than the step's has prepared the data.
+    func isAhead(of step: Step) -> Bool {
+        guard let own = step.generation, let newest = steps.compactMap(\.generation).max() else { return false }
+        return newest > own
+    }
+
+    /// Adds steps. One that is there already keeps its generation, because it has not become newer by running again.
+    package mutating func add(_ new: [Step]) {
+        for step in new {
+            guard let index = steps.firstIndex(where: { $0.hash == step.hash }) else {
+                steps.append(step)
+                continue
+            }
+            steps[index].generation = steps[index].generation ?? step.generation
+        }
+        let added: Set<String> = Set(new.map(\.hash))
+        let expired: Set<Step> = Set(steps.filter { !added.contains($0.hash) }.dropLast(Self.limit))
+        steps.removeAll(where: expired.contains)
+    }
+}
