@@ -311,7 +311,7 @@ struct AppsOnManyNodesTests {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             for (name, platform) in [("n1", "linux/amd64"), ("n2", "linux/arm64")] {
                 let capacity = NodeCapacity(platform: platform, cpuMillis: 4000, memory: 8 << 30)
-                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: capacity)
+                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: NodeInfo(capacity))
             }
             try await nodes.exchange("n1", "n2")
             let image = "docker.io/library/arm:latest"
@@ -326,7 +326,7 @@ struct AppsOnManyNodesTests {
         try await FakeNodes.with { nodes in
             for (name, platform) in [("n1", "linux/arm64"), ("n2", "linux/amd64"), ("n3", "linux/arm64")] {
                 let capacity = NodeCapacity(platform: platform, cpuMillis: 4000, memory: 8 << 30)
-                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: capacity)
+                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: NodeInfo(capacity))
             }
             try await nodes.exchangeAll()
             let service = Service.sample("web", image: "docker.io/library/arm:latest")

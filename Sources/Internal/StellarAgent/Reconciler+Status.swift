@@ -38,7 +38,7 @@ extension Reconciler {
             // After one successful write, write again only if the cluster has forgotten this node. Rewriting whenever the
             // stored capacity differs would make two nodes with the same name overwrite each other forever.
             guard !controller.lastRunSucceeded || store.isForgotten(node.id) else { return }
-            try await store.update(node.id, in: Tables.nodeInfo, to: capacity)
+            try await store.update(node.id, in: Tables.nodeInfo, to: NodeInfo(capacity))
         }
     }
 

@@ -1,6 +1,7 @@
 package import StellarCore
 
-/// Which app settings and records a daemon understands. Nodes announce their level in gossip.
+/// Which app settings and records a daemon understands. Nodes announce their level in gossip, and store it
+/// in ``NodeInfo`` for the time that they are offline.
 ///
 /// Every node reads every app, to route its traffic. So a setting may be stored only when all nodes have its level.
 package enum FeatureLevel {
@@ -11,7 +12,10 @@ package enum FeatureLevel {
         var isUsed: @Sendable (Service) -> Bool
     }
 
-    /// Version 0.6 has level 1, and 0.7 has level 2. A release that adds something that older nodes would mishandle raises it by one.
+    /// The level of version 0.6.
+    static let first: UInt32 = 1
+
+    /// Version 0.7 has level 2. A release that adds something that older nodes would mishandle raises it by one.
     package static let current: UInt32 = 2
 
     /// The settings that were added after level 1.

@@ -43,10 +43,11 @@ package struct LabelOverrides: StoredValue {
 }
 
 extension StoreBackend {
-    /// Applies the stored label changes and groups to the nodes that gossip reports.
+    /// Applies the stored label changes and groups to nodes, and the stored feature level to those that announce none.
     package func labeled(_ nodes: [NodeView]) -> [NodeView] {
         nodes.map { view in
             var view = view
+            view.featureLevel = view.featureLevel ?? self.featureLevel(of: view.id)
             if let overrides = self.get(view.id, from: Tables.nodeLabels) {
                 view.labels = overrides.applied(to: view.labels)
             }

@@ -18,7 +18,27 @@ package enum ProxyReadiness: String, StoredValue {
     case starting, running
 }
 
-extension NodeCapacity: StoredValue {}
+/// A node's hardware and ``FeatureLevel``.
+///
+/// Every version of the daemon replaces this record when it starts. So the level is also right after a downgrade, which a
+/// record of its own would not be.
+package struct NodeInfo: StoredValue {
+    package var platform: String
+    private var cpuMillis: UInt64
+    private var memory: UInt64
+    /// nil at ``FeatureLevel/first``.
+    var featureLevel: UInt32?
+
+    /// The record of a node that runs this version.
+    package init(_ capacity: NodeCapacity) {
+        platform = capacity.platform
+        cpuMillis = capacity.cpuMillis
+        memory = capacity.memory
+        featureLevel = FeatureLevel.current
+    }
+
+    var capacity: NodeCapacity { NodeCapacity(platform: platform, cpuMillis: cpuMillis, memory: memory) }
+}
 
 extension StoreBackend {
     /// The names of all nodes that have published their hardware capacity and were not removed with `sctl node remove`.
@@ -36,7 +56,12 @@ extension StoreBackend {
         seen.filter { $0.isAvailable || contains($0.id, in: Tables.nodeInfo) } + unseenNodes(besides: seen)
     }
 
-    package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo) }
+    package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo)?.capacity }
+
+    /// The level that a node had when it last started; nil if it has no record.
+    func featureLevel(of node: String) -> UInt32? {
+        get(node, from: Tables.nodeInfo).map { $0.featureLevel ?? FeatureLevel.first }
+    }
 
     /// Whether `node` is cordoned or draining; nil if it is neither.
     package func schedule(of node: String) -> NodeSchedule? { get(node, from: Tables.nodeSchedule) }

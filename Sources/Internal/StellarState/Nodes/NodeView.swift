@@ -53,7 +53,7 @@ package struct NodeView: Sendable, Hashable {
     package var statusFault: StatusFault?
     /// See ``NodeAnnouncement/isDiskFull``.
     package var isDiskFull = false
-    /// See ``FeatureLevel``; nil if the node is not in the member list.
+    /// See ``FeatureLevel``; nil if the node has neither announced nor stored one.
     var featureLevel: UInt32?
     package var distance = NodeDistance()
     /// Whether the node joined or came back so recently that it may have records that the others lack.
@@ -109,7 +109,7 @@ package struct NodeView: Sendable, Hashable {
         announcesUnfit = gossiped.isUnfit
         statusFault = gossiped.statusFault
         isDiskFull = gossiped.isDiskFull
-        featureLevel = announced.featureLevel
+        featureLevel = announced.address.isEmpty ? nil : announced.featureLevel
         distance = member.distance
         hasJustJoined = member.state == .alive && member.stateAge < Self.syncTime
         switch member.state {

@@ -112,8 +112,8 @@ package enum Tables {
 
     // MARK: Nodes
 
-    /// Each node's hardware. A tombstone here means that the node was forgotten.
-    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("capacity/", isCached: true)
+    /// Each node's hardware and feature level. A tombstone here means that the node was forgotten.
+    package static let nodeInfo: Table<String, NodeInfo> = nodeTable("capacity/", isCached: true)
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeGroups: Table<String, NodeGroupRecord> = nodeTable("group/", isCached: true)
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
