@@ -69,6 +69,25 @@ struct SeedStoreTests {
         }
     }
 
+    @Test func releasingAFinishedWriterDoesNotDisturbTheNext() async throws {
+        try await withVolume { volume, _ in
+            try await volume.sh("printf first >p/x; printf second >p/y; git add p")
+            let manifest = try #require(SeedManifest(encoded: try volume.selection().manifest.encoded))
+            func writer(of name: String) -> SeedWriter {
+                volume.store.writer(of: manifest.entries.filter { $0.displayPath == name })
+            }
+            var first: SeedWriter? = writer(of: "x")
+            try expectEqual(first?.write(Data("first".utf8)), true)
+            let second = writer(of: "y")
+            try expectEqual(second.write(Data("sec".utf8)), false)
+            withExtendedLifetime(first) {}
+            first = nil
+            try expectEqual(second.write(Data("ond".utf8)), true)
+            let plan = try volume.store.plan(manifest, overwrites: false, untracked: nil)
+            try expectEmpty(volume.store.missingFiles(of: manifest, plan))
+        }
+    }
+
     @Test(arguments: [".gitkeep", ".DS_Store"]) func aPlaceholderIsNotData(name: String) async throws {
         try await TemporaryDirectory.with { directory in
             var paths: [String] {

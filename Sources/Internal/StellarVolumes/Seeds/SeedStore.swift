@@ -280,10 +280,12 @@ package final class SeedWriter: Sendable {
 
     private let directory: String
     private let state: Mutex<State>
-    private var partial: String { "\(directory)/partial" }
+    /// The file that is being received. Each writer has its own, because a finished one may be released after the next began.
+    private let partial: String
 
     fileprivate init(_ files: [SeedManifest.Entry], in directory: String) {
         self.directory = directory
+        partial = "\(directory)/partial-\(UInt64.random(in: 0...UInt64.max))"
         state = Mutex(State(files: files[...]))
     }
 
