@@ -253,18 +253,21 @@ extension ClusterClient {
         }
     }
 
-    /// Redeploys each app that has replicas on the node. If one app fails, the others are still moved.
+    /// Redeploys each app that has replicas on the node. If one app fails, or somebody has just deployed it, the
+    /// others are still moved.
     private func redeployApps(without node: String, progress: NodeProgressHandler) async throws {
         var failures: [String] = []
         for name in try await apps(on: node) {
             do {
-                var app = try await definition(of: name).app
+                let current: (app: App, version: Int) = try await definition(of: name)
+                var app: App = current.app
                 for (index, service) in app.services.enumerated() where service.node == node {
                     app.services[index].node = nil
                     await progress(.message("\(name).\(service.name): no longer pinned to a node"))
                 }
                 var request = ApplicationCreateRequest(app)
                 request.keepImages = true
+                request.expectedVersion = UInt32(current.version)
                 try await call { api in
                     try await api.application.create(request) { update in
                         guard !update.message.isEmpty else { return }

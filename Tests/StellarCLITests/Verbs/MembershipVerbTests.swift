@@ -116,6 +116,7 @@ struct MembershipVerbTests {
         func app(_ name: String, on node: String) -> ApplicationApp {
             .with { app in
                 app.name = name
+                app.version = 7
                 app.replicas = [.with { ($0.name, $0.node) = ("\(name).web.0", node) }]
                 app.definition = .init(App(name: name, services: [Service(name: "web", image: "web", node: node)]))
             }
@@ -152,7 +153,7 @@ struct MembershipVerbTests {
                 daemon.requests.filter { $0.hasPrefix("Create:") }
                     == ["bad", "good"].map {
                         #"Create: name: "\#($0)" spec: "{\"name\":\"\#($0)\",\"services\":"#
-                            + #"[{\"name\":\"web\",\"image\":\"docker.io/library/web:latest\",\"replicas\":1}]}" keep_images: true"#
+                            + #"[{\"name\":\"web\",\"image\":\"docker.io/library/web:latest\",\"replicas\":1}]}" keep_images: true expected_version: 7"#
                     }
             )
             #expect(transcript.error.contains("bad: no node has room"), "\(transcript.error)")
