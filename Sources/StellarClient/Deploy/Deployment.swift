@@ -314,6 +314,8 @@ public struct Deployment: Sendable {
     /// - Parameter adopting: The volumes that are copies of those directories.
     package mutating func finishImport(adopting: Set<VolumeID>) async throws {
         dockerImport?.isFinished = true
+        // Somebody may have deployed the app during the copy.
+        answers.options.expectedVersion = 0
         // The app must not start without the data in its host directories.
         for (number, service) in spec.app.services.enumerated() {
             for index in service.mounts.indices { spec.app.services[number].mounts[index].createsSource = false }

@@ -47,6 +47,8 @@ struct DockerMoveTests {
                     "! SCRIPT=/missing sctl deploy --from-docker --yes --allow differences 2>&1"
                 )
                 #expect(failure.contains("Docker runs site again"), "\(failure)")
+                try await expectEqual(node.inProject("sctl ls -o name; sctl volumes list -o name"), "")
+                try await leaveAnotherDeployAlone(on: node, image: image)
                 try await eventually("Docker serves") {
                     try await node.request("http://site:8080/dir/conf") == "one"
                 }
@@ -70,6 +72,24 @@ struct DockerMoveTests {
                 try await moveShop(on: node, through: cluster.nodes[0])
             }
         }
+    }
+
+    /// Somebody deploys an app with the same name while Docker stops the project.
+    private func leaveAnotherDeployAlone(on node: StellarCluster.Node, image: String) async throws {
+        let theirs = shellApp("site", image, "exec sleep 1000", #", "volumes": ["theirs:/data"]"#)
+        let failure = try await node.inProject(
+            """
+            mkdir ~/shim; cat >~/shim/docker <<END
+            #!/bin/sh
+            if [ \\$1 = stop ]; then rm \\$0; sctl apps create -f \(try node.file("theirs.json", theirs)) >&2; fi
+            exec $(command -v docker) "\\$@"
+            END
+            chmod +x ~/shim/docker; ! PATH=~/shim:$PATH sctl deploy --from-docker --yes 2>&1
+            """
+        )
+        #expect(failure.contains("were left as they are") && failure.contains("Docker runs site again"), "\(failure)")
+        try await node.sctl("exec", "site", "--", "test", "-d", "/data")
+        try await node.sctl("rm", "site", "--volumes", "--yes")
     }
 
     /// Starts the site, and a shop whose proxy has port 80 and forwards to the site.

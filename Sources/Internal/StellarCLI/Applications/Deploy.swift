@@ -194,7 +194,7 @@ struct Deploy: Verb {
     ) async throws {
         let isBrief = !verbose && progress.progress != .plain
         let display = UploadProgress(console: console, mode: progress.progress, isBrief: isBrief)
-        func run(_ deployment: Deployment) async throws {
+        func run(_ deployment: Deployment, onFailure: @escaping @Sendable (DeployError) -> Void) async throws {
             guard !dry.dryRun else { return try await showPlan(of: deployment) }
             var deployment = deployment
             try await deployment.upload(showing: display)
@@ -204,7 +204,10 @@ struct Deploy: Verb {
                 printsResult: !likeOriginal
             ) {
                 [deployment] in
-                try await deployment.run(progress: $0)
+                do { return try await deployment.run(progress: $0) } catch let error as DeployError {
+                    onFailure(error)
+                    throw error
+                }
             }
             if likeOriginal { try await reportApp(deployment.name) }
         }
@@ -238,7 +241,7 @@ struct Deploy: Verb {
             )
         }
         if let open = deployments.flatMap(\.questions).nonEmpty, !dry.dryRun { throw DeployRefusal(questions: open) }
-        for deployment in deployments { try await run(deployment) }
+        for deployment in deployments { try await run(deployment) { _ in } }
         guard !dry.dryRun, globals.output != .json else { return }
         try await up.followLogs(of: deployments.flatMap(\.targets), with: client, console: console)
     }

@@ -30,6 +30,7 @@ final class DockerMove {
     private var tokens: [VolumeID: String] = [:]
     /// The app's volumes from before the move.
     private let existing: Set<VolumeID>
+    private let additions: DockerMoveAdditions
 
     private var console: Console { verb.console }
     private var running: [String] { containers.filter(\.isRunning).map(\.name) }
@@ -43,7 +44,7 @@ final class DockerMove {
         from host: DockerHost,
         by verb: Deploy,
         progress: UploadProgress,
-        deploy: (Deployment) async throws -> Void
+        deploy: (Deployment, _ onFailure: @escaping @Sendable (DeployError) -> Void) async throws -> Void
     ) async throws {
         var deployment = deployment
         var move: DockerMove?
@@ -51,13 +52,13 @@ final class DockerMove {
             move = try await DockerMove(&$0, from: host, by: verb)
             return move?.volumeIDs ?? []
         }
-        guard let move, !verb.dry.dryRun else { return try await deploy(deployment) }
+        guard let move, !verb.dry.dryRun else { return try await deploy(deployment) { _ in } }
         try await deployment.upload(showing: progress)
         try await move.images.fetch(from: move.host, by: verb)
         deployment.adopt(images: move.images.names, node: move.hostNode)
         try await move.run {
             try await deployment.finishImport(adopting: move.localVolumes)
-            try await deploy(deployment)
+            try await deploy(deployment) { [additions = move.additions] in additions.record($0) }
         }
     }
 
@@ -68,6 +69,7 @@ final class DockerMove {
         }
         let app = compose.app
         (self.verb, self.app, project) = (verb, app, name)
+        additions = DockerMoveAdditions(to: app)
         existing = try await verb.withCluster { client in
             guard try await client.existingApp(app.name) == nil else {
                 throw Failure(
@@ -279,7 +281,6 @@ final class DockerMove {
     /// Copies the data, stops the Docker project, and calls `deploy`. If anything fails, Docker runs the project again.
     func run(_ deploy: () async throws -> Void) async throws {
         var isStopped = false
-        var mayBeDeployed = false
         do {
             let time = try await copyWhileRunning()
             guard
@@ -296,6 +297,14 @@ final class DockerMove {
             else {
                 throw Failure("\(project) has changed on Docker during the copy; try again", status: .conflict)
             }
+            let isDeployed: Bool = try await verb.withCluster { try await $0.existingApp(app.name) != nil }
+            guard !isDeployed else {
+                throw Failure(
+                    "\(app.name) was deployed to the cluster during the copy, and Docker still runs \(project)",
+                    status: .conflict,
+                    notes: ["To see that deploy: \(Remedy("history", app.name))"]
+                )
+            }
             Interruption.postpone()
             isStopped = true
             if !running.isEmpty {
@@ -306,17 +315,20 @@ final class DockerMove {
             }
             for container in containers.reversed() { try host.docker("stop", [container.name]) }
             try await copy("Sending the last changes to", [(.replace, time), (.finish, nil)])
-            for item in data { try await call("commit", item.volume) }
+            for item in data {
+                try await call("commit", item.volume)
+                additions.record(imported: item.volume)
+            }
             // The connected node learns of another node's new volumes through gossip.
             try await wait(for: "the new volumes") {
                 try await volumeIDs.isSubset(of: verb.withCluster { try await $0.volumeIDs(of: app.name) })
             }
             try Interruption.check()
-            mayBeDeployed = true
+            additions.beginDeploy(after: try await verb.withCluster { try await $0.volumeIDs(of: app.name) })
             try await deploy()
         } catch {
             var failure = error as? Failure ?? Failure(error, endpoint: try? verb.globals.endpoint())
-            if isStopped { failure.notes += await undo(mayBeDeployed: mayBeDeployed) }
+            if isStopped { failure.notes += await undo() }
             for volume in tokens.keys { try? await call("discard", volume) }
             throw failure
         }
@@ -336,28 +348,10 @@ final class DockerMove {
         return time
     }
 
-    /// Removes the app and its new volumes, and starts the old containers. Returns what the user needs to know.
-    private func undo(mayBeDeployed: Bool) async -> [String] {
+    /// Removes the move's additions, and starts the old containers. Returns what the user needs to know.
+    private func undo() async -> [String] {
         Interruption.postpone()
-        var notes: [String] = []
-        do {
-            let isDeployed = try await verb.withCluster { try await $0.existingApp(app.name) != nil }
-            try await verb.withClient(limit: .seconds(120)) { client in
-                if isDeployed {
-                    try await client.application.delete(app.name) { _ in }
-                }
-                for volume in Set(try await client.volumeIDs(of: app.name)).subtracting(existing) {
-                    _ = try await client.volumes.delete(.with { $0.name = "\(volume)" })
-                }
-            }
-            if mayBeDeployed {
-                notes.append("\(app.name) was removed from the cluster again. Its volumes there are in the trash.")
-            }
-        } catch {
-            if mayBeDeployed {
-                notes.append("\(app.name) may be running in the cluster. To remove it: \(Remedy("rm", app.name))")
-            }
-        }
+        let notes: [String] = await additions.remove(by: verb)
         guard !running.isEmpty else { return notes }
         // Docker finishes an interrupted stop by itself, and ignores a start until then.
         try? host.docker("stop", running)
