@@ -360,7 +360,8 @@ extension APIClient {
             try await client.call(StellarMethods.Images.delete, request)
         }
 
-        /// Deletes the images that Stellar pulled or received and that no app needs.
+        /// Deletes the images that Stellar pulled or received and that no app needs. Fails with FAILED_PRECONDITION, and
+        /// deletes nothing, if that would lose an image that the request does not accept to lose.
         public func prune(_ request: ImagesPruneRequest) async throws -> ImagesListResponse {
             try await client.call(StellarMethods.Images.prune, request)
         }

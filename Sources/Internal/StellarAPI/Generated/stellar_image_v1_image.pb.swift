@@ -374,6 +374,10 @@ public nonisolated struct ImagesListResponse: Sendable {
   /// The nodes that did not respond.
   public var missing: [ClusterMissingNode] = []
 
+  /// For Prune, the digests of those images that would be lost: they were pushed, so no registry has them, and no
+  /// responding node keeps a copy.
+  public var onlyCopies: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -401,6 +405,9 @@ public nonisolated struct ImagesPruneRequest: Sendable {
 
   /// Lists the images without deleting them.
   public var dryRun: Bool = false
+
+  /// The digests of the images that may be lost, from the `only_copies` of a dry run.
+  public var acceptedOnlyCopies: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1047,7 +1054,7 @@ nonisolated extension ImagesImage: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension ImagesListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}images\0\u{1}missing\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}images\0\u{1}missing\0\u{3}only_copies\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1057,6 +1064,7 @@ nonisolated extension ImagesListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.images) }()
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.missing) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.onlyCopies) }()
       default: break
       }
     }
@@ -1069,12 +1077,16 @@ nonisolated extension ImagesListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.missing.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.missing, fieldNumber: 2)
     }
+    if !self.onlyCopies.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.onlyCopies, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesListResponse, rhs: ImagesListResponse) -> Bool {
     if lhs.images != rhs.images {return false}
     if lhs.missing != rhs.missing {return false}
+    if lhs.onlyCopies != rhs.onlyCopies {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1112,7 +1124,7 @@ nonisolated extension ImagesDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PruneRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}dry_run\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}dry_run\0\u{3}accepted_only_copies\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1121,6 +1133,7 @@ nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularBoolField(value: &self.dryRun) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.acceptedOnlyCopies) }()
       default: break
       }
     }
@@ -1130,11 +1143,15 @@ nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if self.dryRun != false {
       try visitor.visitSingularBoolField(value: self.dryRun, fieldNumber: 1)
     }
+    if !self.acceptedOnlyCopies.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.acceptedOnlyCopies, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesPruneRequest, rhs: ImagesPruneRequest) -> Bool {
     if lhs.dryRun != rhs.dryRun {return false}
+    if lhs.acceptedOnlyCopies != rhs.acceptedOnlyCopies {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

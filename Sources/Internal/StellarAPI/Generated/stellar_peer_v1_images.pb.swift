@@ -134,6 +134,9 @@ public nonisolated struct PeerImageRemoval: Sendable {
   /// The tags of pushed images that the caller deletes, or would delete.
   public var deletedTags: [String] = []
 
+  /// If not empty, only these of the unused images are removed. Each is NAME@DIGEST.
+  public var listed: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -366,7 +369,7 @@ nonisolated extension PeerImageName: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension PeerImageRemoval: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ImageRemoval"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}dry_run\0\u{3}deleted_tags\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}dry_run\0\u{3}deleted_tags\0\u{1}listed\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -377,6 +380,7 @@ nonisolated extension PeerImageRemoval: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.dryRun) }()
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.deletedTags) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.listed) }()
       default: break
       }
     }
@@ -392,6 +396,9 @@ nonisolated extension PeerImageRemoval: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.deletedTags.isEmpty {
       try visitor.visitRepeatedStringField(value: self.deletedTags, fieldNumber: 3)
     }
+    if !self.listed.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.listed, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -399,6 +406,7 @@ nonisolated extension PeerImageRemoval: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.name != rhs.name {return false}
     if lhs.dryRun != rhs.dryRun {return false}
     if lhs.deletedTags != rhs.deletedTags {return false}
+    if lhs.listed != rhs.listed {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
