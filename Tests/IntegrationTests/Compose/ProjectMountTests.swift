@@ -96,7 +96,7 @@ struct ProjectMountTests {
             try await expectValue(node.inProject("rm -r dist/built; ! sctl deploy 2>&1")) {
                 $0.contains("from ./dist/built that this checkout lacks")
             }
-            try await expectEqual(node.inProject("sctl images prune >&2; sctl rollback site; get page"), "one")
+            try await expectEqual(node.inProject("sctl images prune --yes >&2; sctl rollback site; get page"), "one")
             try await node.inProject("! sctl exec site.web -- touch /www/page && sctl rm site")
             try await expectValue(node.ctr("snapshots", "ls")) { !$0.contains("site.web") }
         }

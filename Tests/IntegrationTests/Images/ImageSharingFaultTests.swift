@@ -1,6 +1,9 @@
 import FoundationEssentials
 import Glibc
+import StellarAPI
+import StellarRPC
 import StellarTestKit
+import SwiftProtobuf
 import Testing
 
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
@@ -99,6 +102,29 @@ struct ImageSharingFaultTests {
             try await expectValue(node.sctl("images", "prune")) { $0.hasSuffix("Removed 2 images\n") }
             try await expectEqual(node.images().map(\.name), ["example.com/foreign:1"])
             try await expectEqual(cluster.nodes[1].ctr("content", "ls", "-q"), "")
+        }
+    }
+
+    @Test func pruneKeepsTheOnlyCopyOfAnImageUnlessConfirmed() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            try await node.shiftClock(by: .zero)
+            try await cluster.form()
+            let image = try await cluster.randomImage("mine", bytes: 1000)
+            try await node.sctl("images", "push", image.layout.directory, "--name", "mine:1")
+            try await node.shiftClock(by: .seconds(2 * 3600))
+
+            try await node.refuses("images", "prune", saying: "add --yes")
+            let refusal = await failure {
+                try await APIClient.connected(to: StellarEndpoint(node.socket)) {
+                    _ = try await $0.images.prune(.with { $0.acceptedOnlyCopies = ["sha256:other"] })
+                }
+            }
+            #expect((refusal as? RPCError)?.code == .failedPrecondition, "\(String(describing: refusal))")
+            try await expectEqual(node.images().map(\.nodes), [[node.name]])
+
+            try await expectValue(node.sctl("images", "prune", "--yes")) { $0.hasSuffix("Removed 1 image\n") }
+            try await expectEmpty(node.images())
         }
     }
 

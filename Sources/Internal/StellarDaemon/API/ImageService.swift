@@ -50,7 +50,7 @@ struct ImageService: Sendable {
                 },
                 .unary(Methods.list) { (_: Google_Protobuf_Empty, _) in try await list() },
                 .unary(Methods.delete) { (request: ImagesDeleteRequest, _) in try await delete(request.name) },
-                .unary(Methods.prune) { (request: ImagesPruneRequest, _) in try await prune(isDryRun: request.dryRun) },
+                .unary(Methods.prune) { (request: ImagesPruneRequest, _) in try await prune(request) },
                 .unary(Methods.login) { (request: ImagesLoginRequest, _) in try await login(request) },
                 .unary(Methods.logout) { (request: ImagesLogoutRequest, _) in try await logout(request.registry) },
                 .unary(Methods.logins) { (_: Google_Protobuf_Empty, _) in
@@ -190,17 +190,36 @@ struct ImageService: Sendable {
         return try response(await remove(request), including: tags)
     }
 
-    private func prune(isDryRun: Bool) async throws -> ImagesListResponse {
+    private func prune(_ order: ImagesPruneRequest) async throws -> ImagesListResponse {
         guard store.hasSynced else {
             throw StellarError(.unavailable, "\(cluster.own.id) has not received the cluster's state yet; try again")
         }
         let pushed = store.pushedImages
         let tags = ImageRetention.prune.expired(pushed, usage: keeper.usage(), now: cluster.clock.unixSeconds)
         var request = PeerImageRemoval()
-        request.dryRun = isDryRun
+        request.dryRun = true
         request.deletedTags = tags.map(\.description)
-        if !isDryRun { try await store.writeAndReplicate(request.deletedTags.map(Tables.pushedImages.delete)) }
-        return try response(await remove(request), including: pushed.filter { tags.contains($0.key) })
+        let expired: [ImageReference: PushedImage] = pushed.filter { tags.contains($0.key) }
+        var plan: ImagesListResponse = try response(await remove(request), including: expired)
+        if plan.images.contains(where: \.isPushed) {
+            plan.onlyCopies = plan.images.onlyCopies(among: try await list().images)
+        }
+        guard !order.dryRun, !plan.images.isEmpty else { return plan }
+        let unaccepted: Set<String> = Set(plan.onlyCopies).subtracting(order.acceptedOnlyCopies)
+        if let image = plan.images.first(where: { unaccepted.contains($0.digest) }) {
+            throw StellarError(
+                .failedPrecondition,
+                "nothing was removed, because the cluster has the only copy of \(ImageReference.shown(image.name)). "
+                    + "To remove such images too: \(Remedy("images", "prune", "--yes"))"
+            )
+        }
+        request.dryRun = false
+        // An image that has become unused since the plan has not been accepted.
+        request.listed = plan.images.map { "\($0.name)@\($0.digest)" }
+        try await store.writeAndReplicate(request.deletedTags.map(Tables.pushedImages.delete))
+        var result: ImagesListResponse = try response(await remove(request), including: expired)
+        result.onlyCopies = plan.onlyCopies
+        return result
     }
 
     private func remove(_ request: PeerImageRemoval) async -> [NodeResult<[RuntimeImage]>] {

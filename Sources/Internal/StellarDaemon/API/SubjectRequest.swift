@@ -30,6 +30,7 @@ extension DashboardPublishRequest: SubjectRequest { var subject: String { host }
 extension ImagesDeleteRequest: SubjectRequest { var subject: String { name } }
 extension ImagesLoginRequest: SubjectRequest { var subject: String { registry } }
 extension ImagesLogoutRequest: SubjectRequest { var subject: String { registry } }
+extension ImagesPruneRequest: SubjectRequest { var subject: String { dryRun ? "in a dry run" : "" } }
 extension ImagesPullRequest: SubjectRequest { var subject: String { image } }
 extension JobsStartRequest: SubjectRequest { var subject: String { name } }
 extension MonitorReceiverRequest: SubjectRequest { var subject: String { name } }

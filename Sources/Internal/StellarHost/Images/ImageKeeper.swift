@@ -274,6 +274,11 @@ package final class ImageKeeper: PullSettings {
                 let names = Set(images.map(\.name))
                 images += try await expendableImages(withSizes: true).filter { !names.contains($0.name) }
             }
+            if let listed = Set(request.listed).nonEmpty {
+                images = images.filter { image in
+                    ImageReference(image.name).map { listed.contains("\($0.unpinned)@\(image.digest)") } == true
+                }
+            }
         } else {
             images = try await runtime.images().filter {
                 $0.name == request.name || $0.name.hasPrefix(request.name + "@")
