@@ -29,7 +29,7 @@ help:
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
 	@echo 'make lint        checks formatting, shell scripts and project rules'
-	@echo 'make check-api   checks that the libraries are compatible with the latest release tag'
+	@echo 'make check-api   checks that the libraries are compatible with the previous release'
 	@echo 'make docs        builds the library documentation in .build/docs'
 	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
 	@echo 'make generate    generates Swift code from the .proto files'

@@ -46,7 +46,7 @@ jobs:
           chown -R tester .
           runuser -u tester -- swift test
 
-  # Compares the libraries' public API with the latest release tag. Until there is one, this builds nothing.
+  # Compares the libraries' public API with the previous release, which it builds from the history.
   api:
     runs-on: ubuntu-24.04
     container: swift:6.3-bookworm

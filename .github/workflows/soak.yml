@@ -21,7 +21,7 @@ jobs:
         with:
           # Keep the build and its results, so that an interrupted soak resumes.
           clean: false
-          # The upgrade test builds the previous release from the history, once there is one.
+          # The upgrade test builds the previous release from the history.
           fetch-depth: 0
       - run: sudo env "PATH=$PATH" make soak
       - if: always()

@@ -35,8 +35,8 @@ printf '%s\n' '// swift-tools-version: 6.2' 'import PackageDescription' 'let pac
 printf '%s\n' 'public func shown() {}' 'package protocol Hidden {}' 'public struct Kept: Hidden { package var a = 1 }' \
     'extension Int { package var b: Int { 1 } }' > Sources/Library/Library.swift
 git init -q && git add . && git -c user.name=test -c user.email=test@localhost commit -qm release
-check "check-api.sh passes without a tag" scripts/lint/check-api.sh
-git tag v0.1.0
+check "check-api.sh fails in a clone that lacks the previous release" refused 'git fetch --unshallow' scripts/lint/check-api.sh
+sed -i "s/^commit=.*/commit=$(git rev-parse HEAD)/" scripts/test/previous-release.sh
 printf '%s\n' 'package func shown() {}' 'public struct Kept {}' 'public func added() {}' > Sources/Library/Library.swift
 check "check-api.sh reports a function that is no longer public" refused 'func shown() has been removed' scripts/lint/check-api.sh
 echo 'API breakage: func shown() has been removed' > scripts/lint/allowed-api-breaks.txt

@@ -3,7 +3,7 @@ import CStellarVersion
 /// The version of Stellar, shared by the daemon, sctl and the CNI plugin.
 public enum StellarVersion {
     /// The version number of this release.
-    public static let current = "0.6.0"
+    public static let current = "0.7.0"
 
     /// The commit that this binary was built from, followed by `-dirty` if tracked files were modified.
     ///
