@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
-# test-upgrade.sh [BINARIES]: runs a shop on three servers of servers.sh with the previous release, and upgrades them under
-# traffic. It then restores that release's backup, in place and on a fourth server (`make soak`).
+# test-upgrade.sh [BINARIES [JOURNEY]]: upgrades servers of servers.sh from the previous release, and downgrades them again
+# (`make soak`). Without JOURNEY, it runs both:
+#
+#   shop    three servers under write traffic. It then restores the old release's backup, in place and on a fourth server.
+#   sites   one of two sites is offline during the upgrade, and returns with the old release
 #
 # BINARIES (default: bin) has the new stellar and sctl. previous-release.sh provides the old ones.
 #
@@ -11,7 +14,16 @@ set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/../.."
-previous=$(scripts/test/previous-release.sh "${1:-bin}")
+case ${2:-} in
+    shop) places=(public public site1 public) ;;
+    sites) places=(public site1 site2 public) ;;
+    '')
+        for journey in shop sites; do scripts/test/test-upgrade.sh "${1:-bin}" $journey; done
+        exit
+        ;;
+    *) echo "test-upgrade: name a journey: shop or sites" >&2; exit 2 ;;
+esac
+previous=$(scripts/test/previous-release.sh)
 logged_servers='1 2 3'
 source scripts/test/journey-lib.sh
 use_lab upgrade "${1:-bin}"
@@ -98,8 +110,13 @@ deploy_from_ci() {
 
 prepares_the_machines() {
     push debian:12-slim postgres:17
-    install_sctl buildah
     enable_ufw 2
+    installs_both_clients
+}
+
+installs_both_clients() {
+    install_sctl buildah
+    install -D -t "$work/old" "$previous"/{stellar,sctl}
     # sctl installs the Caddy that is next to the daemon, as in a release.
     "$checkout/scripts/test/pin-caddy.sh" "$work/caddy"
     "$checkout/scripts/build/fetch-caddy.sh" "$work/caddy/caddy.pins" "$(dpkg --print-architecture)" "$work/caddy"
@@ -107,7 +124,6 @@ prepares_the_machines() {
 }
 
 installs_the_old_version() {
-    install -D -t "$work/old" "$previous"/{stellar,sctl}
     old_sctl cluster init root@server1
     old_sctl node add root@server2
     has hidden old_sctl node add root@server3
@@ -172,6 +188,21 @@ deploys_with_the_new_sctl() {
     has_data 1
 }
 
+downgrades_every_node() {
+    under_traffic '1 2' old_sctl cluster upgrade
+    runs "$previous/stellar" 1 2 3
+    is_undisturbed
+}
+
+works_after_the_downgrade() {
+    deploy_from_ci "$work/old/sctl" four
+    under_traffic none old_sctl rollback shop --yes
+    has three request 1 https://orders.example.com/version
+    old_sctl backups run
+    processes > "$work/processes"
+    is_undisturbed
+}
+
 restores_the_app_from_the_old_backup() {
     sctl backups restore shop --at "$(< "$work/backup-time")" --yes
     has_data 1 .saved
@@ -190,14 +221,180 @@ restores_the_cluster_from_the_old_backup() {
     has_data 4
 }
 
-journey() {
+shop() {
     steps prepares_the_machines installs_the_old_version runs_the_shop backs_up_with_the_old_version \
         upgrades_one_node deploys_while_versions_are_mixed takes_that_node_back upgrades_every_node \
-        backs_up_with_the_new_version deploys_with_the_new_sctl restores_the_app_from_the_old_backup never_crashed
+        backs_up_with_the_new_version deploys_with_the_new_sctl downgrades_every_node works_after_the_downgrade \
+        upgrades_every_node restores_the_app_from_the_old_backup never_crashed
     logged_servers=4 steps restores_the_cluster_from_the_old_backup never_crashed
 }
 
-start_lab public public site1 public
-[ -d "$work/shop" ] || cp -r Tests/Applications/upgrade "$work/shop"
-cd "$work/shop"
-run_journey journey
+# Sites. site1 is server2, and site2 is server3. The file $work/SITE has what the site must serve: its version and its orders.
+
+# till SITE PAGE [CURL_ARGUMENT...]: sends a request on the site's LAN.
+till() { "$machines" "$1" run curl -fsS -m 15 "http://192.168.0.$((7 + ${1#site})):8080/cgi-bin/$2" "${@:3}"; }
+
+serves_its_data() { till "$1" orders | diff "$work/$1" -; }
+
+# Both sites must have all of their own orders and no others, and take a new one.
+take_orders() {
+    local site order
+    for site in site1 site2; do
+        eventually serves_its_data $site
+        order=$site-$EPOCHREALTIME
+        till $site orders -d "$order" > /dev/null
+        echo "$order" >> "$work/$site"
+    done
+}
+
+# expect VERSION SITE...
+expect() { for site in "${@:2}"; do sed -i "1s/.*/$1/" "$work/$site"; done; }
+
+migrations() { till site1 migrations && till site2 migrations; }
+
+# without_migrations COMMAND...: the command must not run a migration again.
+without_migrations() {
+    migrations > "$work/migrations"
+    "$@"
+    take_orders
+    migrations | diff "$work/migrations" -
+}
+
+# attempt STATUS ARGUMENT...: runs sctl, which must exit with STATUS or refuse because server3 is too old. Sets `accepted`.
+attempt() {
+    local status=0
+    sctl "${@:2}" > "$work/attempt" 2>&1 || status=$?
+    cat "$work/attempt"
+    if [ $status != 0 ] && grep -q 'on server3 is too old' "$work/attempt"; then
+        accepted=false
+        echo "      refused: sctl ${*:2}" >&3
+    else
+        accepted=true
+        [ $status = "$1" ]
+    fi
+}
+
+is_down() { sctl cluster nodes --output json | jq -e --arg name "$1" '.[].node | select(.name == $name).status == "dead"'; }
+is_settled() { sctl ls --site "$1" > "$work/list" && ! grep updating "$work/list"; }
+
+opens_two_sites() {
+    old_sctl cluster init root@server1
+    cp /bin/busybox .
+    for number in 1 2; do
+        old_sctl node add "root@server$((number + 1))"
+        old_sctl node label "server$((number + 1))" "site=site$number"
+        echo v1 > "$work/site$number"
+    done
+    echo v1 > version
+    old_sctl deploy --sites
+    take_orders
+    with_credentials "$work/old/sctl" backups setup $storage:backups "${storage_key[@]}"
+    old_sctl backups run
+}
+
+# Both upgraded daemons start after site2 has gone, so only its records tell them its version.
+upgrades_without_the_offline_site() {
+    "$machines" site2 cut
+    eventually is_down server3
+    without_migrations has 'Skipped server3' sctl cluster upgrade
+    runs "$bin/stellar" 1 2
+    runs "$previous/stellar" 3
+}
+
+deploys_while_the_old_site_is_offline() {
+    echo v2 > version
+    # The old node has no part in this site's app.
+    sctl deploy --site site1
+    expect v2 site1
+    attempt 10 deploy --site site2
+    take_orders
+    "$machines" site2 restore
+    eventually sctl exec --site site2 web -- true
+    if $accepted; then expect v2 site2; fi
+    take_orders
+    # A deploy that replaced this one before its end would have another version to roll back to.
+    eventually is_settled site2
+}
+
+deploys_and_rolls_back_the_old_site() {
+    local before
+    before=$(head -n 1 "$work/site2")
+    echo v3 > version
+    attempt 0 deploy --site site2
+    if $accepted; then
+        expect v3 site2
+        take_orders
+        attempt 0 rollback till-site2 --yes
+        if $accepted; then expect "$before" site2; fi
+    fi
+    take_orders
+}
+
+# restores_and_undoes RUN SITE: RUN is a function that runs sctl like `attempt`.
+restores_and_undoes() {
+    $1 0 backups run "till-$2"
+    $accepted || return 0
+    cp "$work/$2" "$work/saved"
+    take_orders
+    $1 0 backups restore "till-$2" --yes
+    $accepted || return 0
+    cp "$work/$2" "$work/replaced"
+    cp "$work/saved" "$work/$2"
+    serves_its_data "$2"
+    $1 0 backups restore "till-$2" --undo --yes
+    if $accepted; then cp "$work/replaced" "$work/$2"; fi
+}
+
+# insist STATUS ARGUMENT...: like `attempt`, but sctl must not refuse.
+insist() {
+    attempt "$@"
+    $accepted
+}
+
+backs_up_and_restores_both_sites() {
+    insist 0 backups run
+    restores_and_undoes insist site1
+    restores_and_undoes attempt site2
+    take_orders
+}
+
+upgrades_the_returned_site() {
+    without_migrations sctl cluster upgrade
+    runs "$bin/stellar" 1 2 3
+    echo v4 > version
+    sctl deploy --sites
+    expect v4 site1 site2
+    restores_and_undoes insist site2
+    take_orders
+}
+
+downgrades_both_sites() {
+    without_migrations old_sctl cluster upgrade
+    runs "$previous/stellar" 1 2 3
+    echo v5 > version
+    old_sctl deploy --sites
+    expect v5 site1 site2
+    take_orders
+    old_sctl rollback till-site2 --yes
+    expect v4 site2
+    take_orders
+    old_sctl backups run
+}
+
+# The old release has run migrations without telling the new one.
+upgrades_both_sites_again() {
+    without_migrations sctl cluster upgrade
+    runs "$bin/stellar" 1 2 3
+    without_migrations sctl deploy --site site1
+}
+
+sites() {
+    steps installs_both_clients opens_two_sites upgrades_without_the_offline_site deploys_while_the_old_site_is_offline \
+        deploys_and_rolls_back_the_old_site backs_up_and_restores_both_sites upgrades_the_returned_site \
+        downgrades_both_sites upgrades_both_sites_again never_crashed
+}
+
+start_lab "${places[@]}"
+[ -d "$work/$2" ] || cp -r "Tests/Applications/upgrade/$2" "$work/$2"
+cd "$work/$2"
+run_journey "$2"

@@ -59,7 +59,7 @@ SOAK_JOURNEYS = [
     "scripts/test/test-hosts-in-lab.sh",
     "scripts/test/test-maintenance.sh",
     "scripts/test/test-restore.sh",
-    "scripts/test/test-upgrade.sh",
+    *(f"scripts/test/test-upgrade.sh bin {journey}" for journey in ("shop", "sites")),
     "env DEPLOYS=40 scripts/test/test-small-server.sh",
     "scripts/test/test-package.sh",
 ]
