@@ -866,7 +866,7 @@ extension APIClient {
             try await client.call(StellarMethods.Secrets.list, request)
         }
 
-        /// Deletes a secret with all of its versions. Fails if a service uses it.
+        /// Moves a secret to the trash, or purges it. Fails if a service uses it.
         public func delete(_ request: SecretsDeleteRequest) async throws {
             try await client.send(StellarMethods.Secrets.delete, request)
         }

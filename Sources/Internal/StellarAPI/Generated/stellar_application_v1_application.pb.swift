@@ -145,6 +145,12 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
     set {_uniqueStorage()._files = newValue}
   }
 
+  /// Lets the replicas of a service get separate copies of its data. See PlanResponse.split_data.
+  public var allowSplitData: Bool {
+    get {_storage._allowSplitData}
+    set {_uniqueStorage()._allowSplitData = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -739,6 +745,9 @@ public nonisolated struct ApplicationScaleRequest: Sendable {
   /// scaled.
   public var replicas: UInt64 = 0
 
+  /// As in CreateRequest.
+  public var allowSplitData: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -891,6 +900,27 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// The published ports that some nodes would no longer open.
   public var closedPorts: [ApplicationPortChange] = []
 
+  /// The services whose replicas would first get separate copies of their data, although the app does not ask for that.
+  /// The command itself is refused without allow_split_data. An image's volumes are known only once a node has pulled it.
+  public var splitData: [ApplicationSplitData] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+/// A service whose replicas would not share their data.
+public nonisolated struct ApplicationSplitData: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// app.service
+  public var name: String = String()
+
+  /// A sentence that names the data's path.
+  public var message: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -990,7 +1020,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0\u{4}\u{5}allow_split_data\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1008,6 +1038,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     var _startStopped: Bool = false
     var _statedReplicas: [String] = []
     var _files: [Data] = []
+    var _allowSplitData: Bool = false
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1033,6 +1064,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       _startStopped = source._startStopped
       _statedReplicas = source._statedReplicas
       _files = source._files
+      _allowSplitData = source._allowSplitData
     }
   }
 
@@ -1066,6 +1098,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         case 13: try { try decoder.decodeSingularBoolField(value: &_storage._startStopped) }()
         case 14: try { try decoder.decodeRepeatedStringField(value: &_storage._statedReplicas) }()
         case 15: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
+        case 20: try { try decoder.decodeSingularBoolField(value: &_storage._allowSplitData) }()
         default: break
         }
       }
@@ -1123,6 +1156,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       if !_storage._files.isEmpty {
         try visitor.visitRepeatedBytesField(value: _storage._files, fieldNumber: 15)
       }
+      if _storage._allowSplitData != false {
+        try visitor.visitSingularBoolField(value: _storage._allowSplitData, fieldNumber: 20)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1147,6 +1183,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         if _storage._startStopped != rhs_storage._startStopped {return false}
         if _storage._statedReplicas != rhs_storage._statedReplicas {return false}
         if _storage._files != rhs_storage._files {return false}
+        if _storage._allowSplitData != rhs_storage._allowSplitData {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -2075,7 +2112,7 @@ nonisolated extension ApplicationGetResponse: SwiftProtobuf.Message, SwiftProtob
 
 nonisolated extension ApplicationScaleRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ScaleRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}replicas\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}replicas\0\u{3}allow_split_data\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2085,6 +2122,7 @@ nonisolated extension ApplicationScaleRequest: SwiftProtobuf.Message, SwiftProto
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.replicas) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.allowSplitData) }()
       default: break
       }
     }
@@ -2097,12 +2135,16 @@ nonisolated extension ApplicationScaleRequest: SwiftProtobuf.Message, SwiftProto
     if self.replicas != 0 {
       try visitor.visitSingularUInt64Field(value: self.replicas, fieldNumber: 2)
     }
+    if self.allowSplitData != false {
+      try visitor.visitSingularBoolField(value: self.allowSplitData, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationScaleRequest, rhs: ApplicationScaleRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.replicas != rhs.replicas {return false}
+    if lhs.allowSplitData != rhs.allowSplitData {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2274,7 +2316,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0\u{4}\u{b}split_data\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2291,6 +2333,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 7: try { try decoder.decodeSingularStringField(value: &self.migrationRisk) }()
       case 8: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
+      case 20: try { try decoder.decodeRepeatedMessageField(value: &self.splitData) }()
       default: break
       }
     }
@@ -2324,6 +2367,9 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if !self.closedPorts.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.closedPorts, fieldNumber: 9)
     }
+    if !self.splitData.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.splitData, fieldNumber: 20)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2337,6 +2383,42 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.migrationRisk != rhs.migrationRisk {return false}
     if lhs.publicPorts != rhs.publicPorts {return false}
     if lhs.closedPorts != rhs.closedPorts {return false}
+    if lhs.splitData != rhs.splitData {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationSplitData: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".SplitData"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}message\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.message) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.message.isEmpty {
+      try visitor.visitSingularStringField(value: self.message, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationSplitData, rhs: ApplicationSplitData) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.message != rhs.message {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -36,7 +36,7 @@ public nonisolated struct SecretsSetRequest: Sendable {
   /// underscores, hyphens and dots, and cannot end with a dot.
   public var name: String = String()
 
-  /// The value, from 1 byte to 64 KiB. Must be empty if `generate` is true.
+  /// The value, from 1 byte to 64 KiB. Must be empty if `generate` or `from_trash` is true.
   public var value: Data = Data()
 
   /// Generates a random value of 32 lowercase letters and digits.
@@ -44,6 +44,12 @@ public nonisolated struct SecretsSetRequest: Sendable {
 
   /// With generate: replaces an existing value instead of failing.
   public var replace: Bool = false
+
+  /// Takes the value from the trash. The value that it replaces goes to the trash.
+  public var fromTrash: Bool = false
+
+  /// With from_trash: the `version` of an entry in the trash. The default is the value that was removed last.
+  public var item: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -57,6 +63,9 @@ public nonisolated struct SecretsListRequest: Sendable {
 
   /// An app; empty for all apps that the caller has access to.
   public var name: String = String()
+
+  /// Lists the values in the trash instead.
+  public var trash: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -88,7 +97,7 @@ public nonisolated struct SecretsSecret: Sendable {
   /// The app and the secret's name, such as `shop.db_password`.
   public var name: String = String()
 
-  /// Identifies the current value, and reveals nothing about it.
+  /// Identifies the current value or the entry in the trash, and reveals nothing about it.
   public var version: String = String()
 
   /// When the value was set. Absent if a service uses the secret but this node has no value for it.
@@ -104,11 +113,22 @@ public nonisolated struct SecretsSecret: Sendable {
   /// The names of the app's services that use the secret.
   public var services: [String] = []
 
+  /// Only for a value in the trash: when it was removed.
+  public var trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_trashedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_trashedAt = newValue}
+  }
+  /// Returns true if `trashedAt` has been explicitly set.
+  public var hasTrashedAt: Bool {self._trashedAt != nil}
+  /// Clears the value of `trashedAt`. Subsequent reads from it will return its default value.
+  public mutating func clearTrashedAt() {self._trashedAt = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 public nonisolated struct SecretsDeleteRequest: Sendable {
@@ -119,8 +139,17 @@ public nonisolated struct SecretsDeleteRequest: Sendable {
   /// The app and the secret's name, such as `shop.db_password`.
   public var name: String = String()
 
-  /// Keeps the current value for a day. Undeleting one of the app's volumes brings it back.
+  /// Has an effect only on nodes of version 0.6, which otherwise delete the value permanently.
   public var toTrash: Bool = false
+
+  /// Permanently deletes the secret's values, including those in the trash. This requires the admin role.
+  public var purge: Bool = false
+
+  /// With purge: keeps the secret, and deletes only its values in the trash.
+  public var trashOnly: Bool = false
+
+  /// Removes a generated value although the app has volumes, whose data may need it.
+  public var allowGeneratedSecret: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -133,7 +162,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.secret.v1"
 
 nonisolated extension SecretsSetRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".SetRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}value\0\u{1}generate\0\u{1}replace\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}value\0\u{1}generate\0\u{1}replace\0\u{3}from_trash\0\u{1}item\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -145,6 +174,8 @@ nonisolated extension SecretsSetRequest: SwiftProtobuf.Message, SwiftProtobuf._M
       case 2: try { try decoder.decodeSingularBytesField(value: &self.value) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.generate) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.replace) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.fromTrash) }()
+      case 6: try { try decoder.decodeSingularStringField(value: &self.item) }()
       default: break
       }
     }
@@ -163,6 +194,12 @@ nonisolated extension SecretsSetRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.replace != false {
       try visitor.visitSingularBoolField(value: self.replace, fieldNumber: 4)
     }
+    if self.fromTrash != false {
+      try visitor.visitSingularBoolField(value: self.fromTrash, fieldNumber: 5)
+    }
+    if !self.item.isEmpty {
+      try visitor.visitSingularStringField(value: self.item, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -171,6 +208,8 @@ nonisolated extension SecretsSetRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.value != rhs.value {return false}
     if lhs.generate != rhs.generate {return false}
     if lhs.replace != rhs.replace {return false}
+    if lhs.fromTrash != rhs.fromTrash {return false}
+    if lhs.item != rhs.item {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -178,7 +217,7 @@ nonisolated extension SecretsSetRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension SecretsListRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}trash\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -187,6 +226,7 @@ nonisolated extension SecretsListRequest: SwiftProtobuf.Message, SwiftProtobuf._
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.trash) }()
       default: break
       }
     }
@@ -196,11 +236,15 @@ nonisolated extension SecretsListRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
+    if self.trash != false {
+      try visitor.visitSingularBoolField(value: self.trash, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: SecretsListRequest, rhs: SecretsListRequest) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.trash != rhs.trash {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -243,7 +287,7 @@ nonisolated extension SecretsListResponse: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Secret"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}updated_at\0\u{1}services\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}updated_at\0\u{1}services\0\u{3}trashed_at\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -255,6 +299,7 @@ nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._Messa
       case 2: try { try decoder.decodeSingularStringField(value: &self.version) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.services) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._trashedAt) }()
       default: break
       }
     }
@@ -277,6 +322,9 @@ nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if !self.services.isEmpty {
       try visitor.visitRepeatedStringField(value: self.services, fieldNumber: 4)
     }
+    try { if let v = self._trashedAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -285,6 +333,7 @@ nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.version != rhs.version {return false}
     if lhs._updatedAt != rhs._updatedAt {return false}
     if lhs.services != rhs.services {return false}
+    if lhs._trashedAt != rhs._trashedAt {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -292,7 +341,7 @@ nonisolated extension SecretsSecret: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".DeleteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}to_trash\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}to_trash\0\u{1}purge\0\u{3}trash_only\0\u{3}allow_generated_secret\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -302,6 +351,9 @@ nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.toTrash) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.purge) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.trashOnly) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.allowGeneratedSecret) }()
       default: break
       }
     }
@@ -314,12 +366,24 @@ nonisolated extension SecretsDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf
     if self.toTrash != false {
       try visitor.visitSingularBoolField(value: self.toTrash, fieldNumber: 2)
     }
+    if self.purge != false {
+      try visitor.visitSingularBoolField(value: self.purge, fieldNumber: 3)
+    }
+    if self.trashOnly != false {
+      try visitor.visitSingularBoolField(value: self.trashOnly, fieldNumber: 4)
+    }
+    if self.allowGeneratedSecret != false {
+      try visitor.visitSingularBoolField(value: self.allowGeneratedSecret, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: SecretsDeleteRequest, rhs: SecretsDeleteRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.toTrash != rhs.toTrash {return false}
+    if lhs.purge != rhs.purge {return false}
+    if lhs.trashOnly != rhs.trashOnly {return false}
+    if lhs.allowGeneratedSecret != rhs.allowGeneratedSecret {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
