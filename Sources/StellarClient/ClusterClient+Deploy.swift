@@ -151,7 +151,19 @@ extension ClusterClient {
         to replicas: Int,
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> DeployResult {
-        let request = try ApplicationScaleRequest(service, replicas: replicas)
+        try await scale(service, to: replicas, allowingSplitData: false, progress: progress)
+    }
+
+    /// Like ``scale(_:to:progress:)``, but can accept the risk ``DeployRisk/Kind/splitData``, which the cluster otherwise refuses.
+    @discardableResult
+    public func scale(
+        _ service: String,
+        to replicas: Int,
+        allowingSplitData: Bool,
+        progress: @escaping ProgressHandler = { _ in }
+    ) async throws -> DeployResult {
+        var request = try ApplicationScaleRequest(service, replicas: replicas)
+        request.allowSplitData = allowingSplitData
         return try await follow(progress) { try await $0.application.scale(request, $1) }
     }
 

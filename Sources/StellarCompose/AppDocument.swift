@@ -22,6 +22,8 @@ package struct AppDocument: Sendable {
     /// Warnings about volumes, images and ports that the cluster must provide. In a deploy, the cluster checks them.
     package var requirements: [Diagnostic] = []
     package var fallbacks = DeployFallbacks()
+    /// See `App.unscopedVolumes`.
+    package var unscopedVolumes: Set<String> = []
     /// The variables and the secrets' files that the app uses.
     package var inputs: [ProjectInput] = []
 
@@ -106,6 +108,7 @@ package struct AppDocument: Sendable {
             contentMounts: translation.contentMounts,
             requirements: translation.requirements.map(model.sources.locate),
             fallbacks: translation.fallbacks,
+            unscopedVolumes: translation.unscopedVolumes,
             inputs: model.inputs
         )
     }
@@ -138,6 +141,12 @@ package struct AppDocument: Sendable {
         var spec: AppSpec
         do { spec = try AppSpec(file: sources.text, parsed: root) } catch { throw Self.failure(error, in: sources) }
         if let site = compose?.site { try spec.app.confine(to: site) }
+        for aliases in fallbacks.aliases {
+            var joined: App = spec.app
+            aliases.join(in: &joined, existing: [])
+            // Volumes that cannot be one may exist apart in the cluster, so only a deploy can refuse them.
+            if (try? joined.validate()) != nil { spec.app = joined }
+        }
         return spec
     }
 

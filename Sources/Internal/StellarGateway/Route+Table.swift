@@ -56,11 +56,19 @@ extension Route {
             "POST",
             "/v1/apps/{name}/scale",
             summary: "Sets the number of replicas of a service. Requires the deploy role.",
-            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The replica count.")]
+            parameters: [
+                .init(name: "replicas", type: "integer", isRequired: true, summary: "The replica count."),
+                .init(
+                    name: "allow_split_data",
+                    type: "boolean",
+                    summary: "Lets the replicas get separate copies of the service's data."
+                ),
+            ]
         ) { call in
             let request = ApplicationScaleRequest.with {
                 $0.name = call["name"]
                 $0.replicas = UInt64(call["replicas"]) ?? 0
+                $0.allowSplitData = call["allow_split_data"] == "true"
             }
             return try await call.app(after: Methods.Application.scale, request)
         },

@@ -4,13 +4,14 @@ import StellarCore
 import SwiftProtobuf
 
 extension ComposeProject {
-    /// Does what Docker does with a missing file, and with `image` beside `build`, unless that would replace a file or a
-    /// built image that the cluster has.
+    /// Does what Docker does with a missing file, with volumes of one name, and with `image` beside `build`, unless that would
+    /// replace a file, a volume or a built image that the cluster has.
     mutating func applyFallbacks(
         with lookups: inout DeployLookups,
         options: DeployOptions,
         progress: ClusterClient.ProgressHandler
     ) async throws {
+        try await joinAliases(using: lookups.client, progress: progress)
         let images = options.alwaysBuilds || options.builder == nil ? [] : pullableImages
         guard !images.isEmpty || !document.fallbacks.directories.isEmpty else { return }
         let deployed = try await lookups.currentApp()?.definition.decodedSpec
@@ -27,6 +28,23 @@ extension ComposeProject {
         guard !document.fallbacks.directories.isEmpty else { return }
         let stored = try await lookups.client.volumeIDs(of: app.name).map(\.name)
         useDirectories(except: stored + (deployed?.services.flatMap(\.volumes).map(\.name) ?? []))
+    }
+
+    private mutating func joinAliases(using client: ClusterClient, progress: ClusterClient.ProgressHandler) async throws
+    {
+        guard !document.fallbacks.aliases.isEmpty else { return }
+        let existing: [VolumeID] = try await client.volumeIDs(of: app.name).filter { $0.replica == nil }
+        for aliases in document.fallbacks.aliases {
+            let names: [String] = aliases.join(in: &app, existing: Set(existing.map(\.name)))
+            guard names.count > 1 else { continue }
+            let volumes: String = names.map { "\(app.name).\($0)" }.joined(separator: " and ")
+            await progress(
+                .warning(
+                    "the volumes \(volumes) have the same name, \(quoted(aliases.name)), but stay apart, because each "
+                        + "already exists. To share the data, copy it into one of them, and mount only that one"
+                )
+            )
+        }
     }
 
     /// The images that no service insists on building, and that no other build uses as a context.

@@ -172,6 +172,12 @@ struct DeployQuestions: Sendable {
     /// The risks that the options do not accept, and that have not been put to the user.
     var openRisks: [DeployRisk] { risks.dropFirst(confirmedCount).filter { !options.acceptedRisks.contains($0.kind) } }
 
+    /// Whether the options or the user have accepted a kind of risk.
+    func accepts(_ kind: DeployRisk.Kind) -> Bool {
+        options.acceptedRisks.contains(kind)
+            || risks.prefix(confirmedCount).contains { $0.kind == kind && !unanswered.contains(.risk($0)) }
+    }
+
     /// Asks about all risks at once.
     mutating func confirmRisks() async throws {
         let open = openRisks

@@ -102,6 +102,7 @@ public struct DeployPlan: Sendable, Hashable {
         risks = plan.downtime.map { DeployRisk(kind: .downtime, subject: $0.name, message: $0.reason) }
         risks += plan.publicPorts.map { DeployRisk(kind: .publicPort, subject: $0.name, message: $0.message) }
         risks += plan.closedPorts.map { DeployRisk(kind: .closedPort, subject: $0.name, message: $0.message) }
+        risks += plan.splitData.map { DeployRisk(kind: .splitData, subject: $0.name, message: $0.message) }
         warnings = plan.warnings
         migrationRisk = plan.migrationRisk.nonEmpty
         questions = []

@@ -30,6 +30,8 @@ public struct DeployRisk: Sendable, Hashable {
         case publicPort = "public_port"
         /// A published port closes on nodes where its service cannot run.
         case closedPort = "closed_port"
+        /// The replicas of a service first get separate copies of its data, although its file does not ask for that.
+        case splitData = "split_data"
 
         /// Whether the risk exposes data or a machine. A general "yes" does not cover such a risk.
         public var isExposure: Bool { [.publicDatabase, .newPrivileges, .unsafeBuild].contains(self) }
@@ -178,6 +180,17 @@ extension PublishedPort.Place {
 }
 
 extension App {
+    /// Whether a deploy may have the risk ``DeployRisk/Kind/splitData``, so that the cluster must be asked.
+    func maySplitData(since deployed: App?) -> Bool {
+        services.contains { service in
+            let old: Service? = deployed?.service(named: service.name)
+            var expected: Service = service
+            expected.volumes += old?.volumes.filter(\.isOfImage) ?? []
+            return old?.hasSplitData != true && (service.mayHaveSeveralReplicas || old?.mayHaveSeveralReplicas == true)
+                && !implicitReplicaVolumes(of: expected).isEmpty
+        }
+    }
+
     /// Says what happens to the services and steps that rely on a global service with a volume on each node.
     package var warningsAboutGlobalData: [String] {
         services.filter { $0.isGlobal && $0.volumes.contains { !$0.readOnly } }.compactMap { global in

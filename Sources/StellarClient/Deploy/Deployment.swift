@@ -106,6 +106,7 @@ public struct Deployment: Sendable {
         if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
         project.document.compose?.selection.record(in: &self.spec.app)
+        self.spec.app.unscopedVolumes.formUnion(project.document.unscopedVolumes)
     }
 
     /// Makes only the checks that need no cluster. A move from Docker has its own rules for missing files and images.
@@ -158,6 +159,9 @@ public struct Deployment: Sendable {
             for warning in spec.app.warningsAboutGlobalData { await answers.warn(warning) }
             answers.add(DeployRisk.publicDatabases(of: spec.app, since: deployed))
             try await findPrivileges(since: deployed)
+            if spec.app.maySplitData(since: deployed) {
+                answers.add(DeployPlan(try await checkDuringPreparation()).risks.filter { $0.kind == .splitData })
+            }
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
@@ -336,7 +340,7 @@ public struct Deployment: Sendable {
     /// - Throws: `StellarError` if the cluster would refuse the deploy.
     public func plan() async throws -> DeployPlan {
         var plan = DeployPlan(try await check())
-        plan.risks += answers.risks
+        plan.risks += answers.risks.filter { $0.kind != .splitData }
         plan.questions = questions
         plan.builds = builds.map(\.image)
         return plan
@@ -381,6 +385,7 @@ public struct Deployment: Sendable {
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
+        request.allowSplitData = answers.accepts(.splitData)
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
         if let backsUp = options.backsUp { request.backup = backsUp }

@@ -13,6 +13,8 @@ package struct DeployFallbacks: Sendable {
     package var pullableServices: Set<String> = []
     /// The directory that a missing file becomes if the cluster lacks it too, by the name of the file's volume.
     package var directories: [String: (volume: String, isShared: Bool)] = [:]
+    /// The volumes that are one, unless the cluster already has them apart.
+    package var aliases: [VolumeAliases] = []
 }
 
 /// A compose project as a Stellar app file. `Docs/Guides/Compose.md` describes the rules.
@@ -26,6 +28,7 @@ package struct ComposeTranslation: Sendable {
     private(set) var contentMounts: [ContentMount] = []
     private(set) var requirements: [Diagnostic] = []
     private(set) var fallbacks = DeployFallbacks()
+    private(set) var unscopedVolumes: Set<String> = []
 
     /// Translates a project.
     package init(_ project: ComposeModel, files: any ProjectFiles) {
@@ -40,13 +43,17 @@ package struct ComposeTranslation: Sendable {
         contentMounts = translator.contentMounts
         var found = project.diagnostics + translator.diagnostics.all
         do {
-            _ = try AppSpec(document, bytes: project.sources.text)
+            let app: App = try AppSpec(document, bytes: project.sources.text).app
+            for index in translator.fallbacks.aliases.indices {
+                translator.fallbacks.aliases[index].findMounts(in: app)
+            }
         } catch {
             found += translator.locate(error, unlessAmong: found, in: project.sources)
         }
         diagnostics = found.merged
         requirements = translator.diagnostics.requirements.merged
         fallbacks = translator.fallbacks
+        unscopedVolumes = translator.unscopedVolumes
     }
 }
 
@@ -69,6 +76,8 @@ struct ProjectTranslator {
     var contentMounts: [ContentMount] = []
     /// The compose name or path behind each volume name that has been given out.
     var volumeSources: [String: String] = [:]
+    /// See `App.unscopedVolumes`.
+    var unscopedVolumes: Set<String> = []
     /// The service that each DNS name belongs to, by the name in lower case.
     var nameOwners: [String: String] = [:]
 
@@ -85,6 +94,7 @@ struct ProjectTranslator {
         services = Normalizer.serviceSections.flatMap { root[$0]?.entries ?? [] }
         declaredServices = ComposeValue(node: project.declaredServices, path: "services", offset: 0).entries
         mountedPaths = findMountedPaths()
+        fallbacks.aliases = findVolumeAliases()
     }
 
     mutating func translate(appName: String) -> JSONNode {

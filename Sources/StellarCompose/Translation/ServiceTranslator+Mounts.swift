@@ -66,6 +66,7 @@ extension ServiceTranslator {
         }
         guard !source.isEmpty else {
             let name = Name.suggestion(for: "\(service.key)-\(mount["target"]?.text ?? "")")
+            project.unscopedVolumes.insert(name)
             return addVolume(name, for: "\(service.key):\(name)", as: mount, scope: mount.with("replica"))
         }
         let declaration = project.root["volumes"]?[source]
@@ -76,10 +77,9 @@ extension ServiceTranslator {
                 ignores: ["labels"]
             )
             if let name = declaration["name"], declaration["external"] == nil {
-                diagnostics.warn(
-                    name,
-                    "has no effect: the volume belongs to this app, and other projects cannot share it"
-                )
+                let isAlias: Bool = project.fallbacks.aliases.contains { $0.name == name.text }
+                let effect: String = isAlias ? "applies only within this project" : "has no effect"
+                diagnostics.warn(name, "\(effect): the volume belongs to this app, and other projects cannot share it")
             }
             if let native = declaration["x-stellar"] { diagnostics.check(native, reads: ["scope"]) }
         } else if let declared = project.root["volumes"]?.entries, !declared.contains(where: { $0.key == source }) {
@@ -124,6 +124,7 @@ extension ServiceTranslator {
         let replicas = replicaCount
         if scope == nil, runsOnEveryNode {
             scope = mount.with("replica")
+            project.unscopedVolumes.insert(name)
         } else if scope == nil, replicas > 1, !mount.isReadOnly {
             return diagnostics.refuse(
                 mount,

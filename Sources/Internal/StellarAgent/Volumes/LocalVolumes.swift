@@ -108,6 +108,7 @@ extension VolumeStatus {
         var status = VolumeStatus(claim: claim, role: .primary, createdAt: createdAt)
         status.sequence = sequence
         status.needsAdmin = needsAdmin
+        status.mounts = mounts
         (status.lastUse, status.rewind) = (lastUse, rewind)
         return status
     }

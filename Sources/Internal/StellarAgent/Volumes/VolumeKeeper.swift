@@ -136,6 +136,7 @@ package actor VolumeKeeper {
         guard claim.disk.map({ $0 == diskID }) ?? store.hasSynced else { return }
         var status = VolumeStatus(claim: claim.next(on: node), role: .primary, createdAt: clock.unixSeconds)
         status.needsAdmin = needsAdmin(volume) ?? false
+        status.mounts = cache.current.apps[volume.app]?.app.mounts(of: volume) ?? []
         try await disk.install(.empty, as: status, displaced: .none)
         local.update(status)
         // Publish the claim before a container writes to the new volume, so that the cluster knows the volume has data and
@@ -187,6 +188,7 @@ package actor VolumeKeeper {
                 catalog: cache.volumeCatalog(of: app)
             )
             try await settle(&local)
+            await recordMounts(of: app, &local)
             let result: Swift.Result<Result, any Error>
             do { result = .success(try await body(&local)) } catch { result = .failure(error) }
             // Publishing can fail on a full disk, which must not fail a change that is already on disk. The background check

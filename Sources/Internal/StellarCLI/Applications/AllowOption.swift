@@ -7,6 +7,8 @@ enum Consent: Hashable {
     case risk(DeployRisk.Kind)
     /// A replica may get an empty or different volume.
     case emptyVolumes
+    /// A generated secret may be removed although its app has volumes.
+    case generatedSecret
     /// A project may move from Docker although its files differ from what Docker runs.
     case differences
     /// The project may read this file or directory outside it.
@@ -22,8 +24,10 @@ enum Consent: Hashable {
         ("removed-host", .risk(.removedHost), "stop serving a host name"),
         ("removed-service", .risk(.removedService), "remove a service with data, or every service"),
         ("removed-files", .risk(.removedFiles), "remove files that only another checkout has"),
+        ("split-data", .risk(.splitData), "give a service's replicas separate copies of its data"),
         ("large-upload", .risk(.largeUpload), "upload a gigabyte or more"),
         ("empty-volumes", .emptyVolumes, "give a replica an empty or different volume"),
+        ("generated-secret", .generatedSecret, "remove a generated secret of an app that has volumes"),
         ("unsafe-build", .risk(.unsafeBuild), "let an old Buildah or Podman reach your files"),
         ("differences", .differences, "move from Docker with other settings"),
     ]

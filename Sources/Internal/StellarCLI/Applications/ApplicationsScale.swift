@@ -7,11 +7,14 @@ struct ApplicationsScale: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "scale",
         abstract: "Change the number of replicas of a service.",
-        usage: "sctl [global options] applications scale <service>=<replicas> ... [--dry-run] [--progress <mode>]",
+        usage: "sctl [global options] applications scale <service>=<replicas> ... [<options>]",
         discussion: """
             New replicas go to the nodes with the fewest, and the command waits until they are ready. Scaling down \
             removes the highest-numbered replicas. Later deploys keep the new number, unless they change 'replicas' \
             or have --scale.
+
+            If each replica would get its own data, as with an image that declares a volume, sctl asks the first time. To \
+            accept that in advance, add --allow split-data.
 
             EXAMPLES:
               sctl scale shop.web 3  # Run three replicas
@@ -23,6 +26,10 @@ struct ApplicationsScale: AppVerb {
     @OptionGroup var project: ProjectOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
+    @OptionGroup var allow: AllowOption
+
+    @Flag(name: .shortAndLong, help: "Do not ask.")
+    var yes: Bool = false
 
     @Flag(help: .noDeps) var noDeps = false
 
@@ -57,12 +64,34 @@ struct ApplicationsScale: AppVerb {
         for name in targets.filter({ counts[$0] != 0 }) + targets.filter({ counts[$0] == 0 }).reversed() {
             guard let replicas = counts[name] else { continue }
             if dry.dryRun {
-                show(try await client.plan(scaling: name, to: replicas))
+                let plan: DeployPlan = try await client.plan(scaling: name, to: replicas)
+                warnOfSplits(in: plan)
+                show(plan)
             } else {
-                try await follow(progress.progress) { try await client.scale(name, to: replicas, progress: $0) }
+                let allows: Bool = try await acceptsSplit(of: name, into: replicas, with: client)
+                try await follow(progress.progress) {
+                    try await client.scale(name, to: replicas, allowingSplitData: allows, progress: $0)
+                }
             }
         }
         guard !dry.dryRun else { return }
         try await reportApps(targets)
+    }
+
+    /// Whether the user accepts that the replicas get separate data. Without a terminal, the cluster's refusal explains that.
+    private func acceptsSplit(of name: String, into replicas: Int, with client: ClusterClient) async throws -> Bool {
+        guard !yes, !allow.contains(.risk(.splitData)) else { return true }
+        guard replicas > 1, console.isInteractive, warnOfSplits(in: try await client.plan(scaling: name, to: replicas))
+        else { return false }
+        guard console.confirm("Scale anyway?") else { throw Failure("\(name) was not scaled", status: .conflict) }
+        return true
+    }
+
+    /// - Returns: whether the plan has any.
+    @discardableResult
+    private func warnOfSplits(in plan: DeployPlan) -> Bool {
+        let splits: [DeployRisk] = plan.risks.filter { $0.kind == .splitData }
+        for split in splits { console.warn(split.message) }
+        return !splits.isEmpty
     }
 }

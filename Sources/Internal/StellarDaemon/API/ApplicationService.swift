@@ -63,9 +63,8 @@ struct ApplicationService: Sendable {
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .serverStreaming(StellarMethods.Application.scale) {
                 (request: ApplicationScaleRequest, writer, call) in
-                let replicas = Int(clamping: request.replicas)
                 try await respond(writer, to: call, warnsOfProblems: true) {
-                    try await apps.commands.run(.scale(request.name, replicas: replicas), by: $0, $1)
+                    try await apps.commands.run(apps.change(for: request, by: $0), $1)
                 }
             },
             .serverStreaming(StellarMethods.Application.stop) {

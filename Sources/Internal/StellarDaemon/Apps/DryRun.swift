@@ -37,6 +37,7 @@ extension Orchestrator {
             services: Set(request.pull.filter { Name.problem(with: $0) == nil })
         )
         change.allowsEmptyVolumes = request.allowEmptyVolumes
+        change.allowsSplitData = request.allowSplitData
         change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
         change.backsUp = request.hasBackup ? request.backup : nil
         guard let provenance = Provenance(request.provenance) else {
@@ -60,14 +61,17 @@ extension Orchestrator {
         return change
     }
 
+    /// Builds the request for a scale or its dry run.
+    func change(for request: ApplicationScaleRequest, by requester: Requester) -> ChangeRequest {
+        let command: AppCommand = .scale(request.name, replicas: Int(clamping: request.replicas))
+        var change: ChangeRequest = ChangeRequest(command, by: requester)
+        change.allowsSplitData = request.allowSplitData
+        return change
+    }
+
     private func change(for request: ApplicationPlanRequest, by requester: Requester) async throws -> ChangeRequest {
         if request.hasCreate { return try await change(for: request.create, by: requester) { _ in } }
-        if request.hasScale {
-            return ChangeRequest(
-                .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas)),
-                by: requester
-            )
-        }
+        if request.hasScale { return change(for: request.scale, by: requester) }
         if request.hasDelete { return ChangeRequest(.delete(request.delete.name), by: requester) }
         if request.hasRollback { return try await change(for: request.rollback, by: requester) }
         throw AppError(.invalidArgument, "the plan request must contain a create, scale, delete or rollback command")
@@ -76,8 +80,11 @@ extension Orchestrator {
     /// Describes what a command would do, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest, by requester: Requester) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
+        var planned: ChangeRequest = try await change(for: request, by: requester)
+        // The response reports a split, so that the client can ask about it.
+        planned.allowsSplitData = true
         let preview = try await commands.dryRun(
-            change(for: request, by: requester),
+            planned,
             emptySecrets: Set(request.emptySecrets),
             isBeforeImport: request.beforeImport
         )
@@ -94,6 +101,8 @@ extension Orchestrator {
         }
         response.warnings = preview.warnings
         response.migrationRisk = preview.migrationRisk ?? ""
+        let splits: [DataSplit] = preview.dataSplits(by: planned.command, catalog: context.cache.volumeCatalog(of: app))
+        response.splitData = splits.map { split in .with { ($0.name, $0.message) = (split.name, split.message) } }
         response.changes = preview.changes
         response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
         response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }

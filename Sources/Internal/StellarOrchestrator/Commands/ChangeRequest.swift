@@ -13,6 +13,8 @@ package struct ChangeRequest: Sendable {
     package var pulls = ImagePulls()
     /// Lets a replica start on a new volume although an existing one is no longer used.
     package var allowsEmptyVolumes = false
+    /// Lets the replicas of a service get separate copies of its data; see ``DataSplit``.
+    package var allowsSplitData: Bool = false
     /// Lets a rollback start an earlier release on data that may have been migrated.
     package var allowsMigratedData = false
     /// Refuses the command unless the app is at this version; 0 if it must not exist.

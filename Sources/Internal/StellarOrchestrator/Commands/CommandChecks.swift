@@ -92,6 +92,9 @@ struct CommandChecks {
             try CheckFailures(claims(of: App(name: command.app, services: next.services))).check()
         }
         try checkVolumes(of: next, replacing: plan.before, allowsEmpty: request.allowsEmptyVolumes)
+        guard !request.allowsSplitData else { return }
+        let splits: [DataSplit] = plan.dataSplits(by: command, catalog: context.cache.volumeCatalog(of: command.app))
+        try CheckFailures(splits.map { $0.refusal(of: command) }).check()
     }
 
     /// Makes the scheduler's checks for a command that will not reach the scheduler.
@@ -175,7 +178,8 @@ struct CommandChecks {
         try next.checkKeepsData(
             of: previous,
             catalog: catalog,
-            unchanged: context.store.unchangedVolumes(of: next.app.name)
+            unchanged: context.store.unchangedVolumes(of: next.app.name),
+            former: context.store.formerServices(of: next.app.name, isDeleted: previous == nil)
         )
     }
 

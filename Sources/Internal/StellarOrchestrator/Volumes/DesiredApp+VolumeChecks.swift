@@ -7,14 +7,25 @@ extension DesiredApp {
     ///
     /// - Parameter catalog: the app's volumes, which may be left from an app of the same name that was deleted.
     /// - Parameter unchanged: the names of the volumes that have only the project's files.
-    func checkKeepsData(of previous: DesiredApp?, catalog all: VolumeCatalog, unchanged: Set<String> = []) throws {
+    /// - Parameter former: the services that the volumes remember. They stand in for those that `previous` lacks.
+    func checkKeepsData(
+        of previous: DesiredApp?,
+        catalog all: VolumeCatalog,
+        unchanged: Set<String> = [],
+        former: [Service] = []
+    ) throws {
+        var earlier: App = previous?.app ?? App(name: name)
+        // If the app exists, a service that is gone matters only when it comes back.
+        earlier.services += former.filter {
+            previous == nil || previous?.app.service(named: $0.name) == nil && app.service(named: $0.name) != nil
+        }
         let catalog = VolumeCatalog(all.claims.filter { !unchanged.contains($0.volume.name) })
         let confirm = "To start with empty data instead, deploy with --allow empty-volumes"
         let unused = catalog.volumes.filter {
             catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
         }
         for volume in volumeUsers.flatMap(\.volumes) where !all.exists(volume) {
-            try checkHidesNoData(volume, previous: previous, catalog: catalog)
+            try checkHidesNoData(volume, earlier: earlier, catalog: catalog)
             if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
                 throw AppError(
                     .failedPrecondition,
@@ -24,9 +35,9 @@ extension DesiredApp {
             }
             // A new, empty volume is suspicious only if the old spec did not declare it and an existing volume with data is
             // unused. Volumes added by scaling up are fine.
-            guard previous?.app.services(using: volume).isEmpty ?? true, !unused.isEmpty else { continue }
-            try checkKeepsKind(of: volume, previous: previous, unused: unused)
-            let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
+            guard earlier.services(using: volume).isEmpty, !unused.isEmpty else { continue }
+            try checkKeepsKind(of: volume, earlier: earlier, unused: unused)
+            let old = unused.first { !earlier.services(using: $0).isEmpty } ?? unused[0]
             let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
             let steps =
                 users.map { "\(Remedy("stop", $0))" } + [
@@ -40,7 +51,7 @@ extension DesiredApp {
             )
         }
         for volume in catalog.volumes where catalog.claims(of: volume).contains(where: \.hasData) {
-            let (before, after) = (previous?.app.subpaths(of: volume) ?? [], app.subpaths(of: volume))
+            let (before, after) = (earlier.subpaths(of: volume), app.subpaths(of: volume))
             guard let old = before.subtracting(after).min(), let new = after.subtracting(before).min() else { continue }
             throw AppError(
                 .failedPrecondition,
@@ -49,14 +60,14 @@ extension DesiredApp {
                     + "--allow empty-volumes"
             )
         }
-        for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
+        for service in app.services { try checkKeepsMounts(of: service, earlier: earlier, catalog: catalog) }
     }
 
     /// Throws if a mounted file has become a directory, or the reverse. Renaming its volume would not make the data visible.
-    private func checkKeepsKind(of id: VolumeID, previous: DesiredApp?, unused: [VolumeID]) throws {
+    private func checkKeepsKind(of id: VolumeID, earlier: App, unused: [VolumeID]) throws {
         guard let new = app.seededVolumes[id] else { return }
-        let before = previous?.app.seededVolumes ?? [:]
-        // A removed app has no spec, but the name of a volume starts with its kind.
+        let before = earlier.seededVolumes
+        // A volume may not know its last mount, but its name starts with its kind.
         let twin = "\(new.isFile ? "dir" : "file")\(id.name.drop { $0 != "-" })"
         let old = unused.first { other in
             before[other].map { $0.source == new.source && $0.isFile != new.isFile } ?? (other.name == twin)
@@ -72,10 +83,10 @@ extension DesiredApp {
     }
 
     /// Throws if a new volume stands for a path that is inside that of a volume with data, or contains it.
-    private func checkHidesNoData(_ id: VolumeID, previous: DesiredApp?, catalog: VolumeCatalog) throws {
+    private func checkHidesNoData(_ id: VolumeID, earlier: App, catalog: VolumeCatalog) throws {
         let current = app.seededVolumes
         guard let new = current[id] else { return }
-        let known = current.merging(previous?.app.seededVolumes ?? [:]) { first, _ in first }
+        let known = current.merging(earlier.seededVolumes) { first, _ in first }
         for (other, old) in known.sorted(by: { $0.key < $1.key }) where catalog.exists(other) {
             guard new.source.pathParts.lastIndex(of: "..") == old.source.pathParts.lastIndex(of: ".."),
                 new.source.isPath(below: old.source) || old.source.isPath(below: new.source) && current[other] == nil
@@ -89,8 +100,8 @@ extension DesiredApp {
     }
 
     /// Throws if a service would no longer write to a volume that has its data, or would mount that volume at another path.
-    private func checkKeepsMounts(of service: Service, previous: DesiredApp?, catalog: VolumeCatalog) throws {
-        guard let before = previous?.app.service(named: service.name) else { return }
+    private func checkKeepsMounts(of service: Service, earlier: App, catalog: VolumeCatalog) throws {
+        guard let before = earlier.service(named: service.name) else { return }
         func data(_ mount: Volume) -> [String] {
             [mount.name, mount.subpath, mount.scope == .replica ? "replica" : "app"]
         }

@@ -14,7 +14,9 @@ extension VolumeCommands {
 
     /// Finds out which seeded volumes the containers have written to, before a deploy of `app` relies on that.
     func inspectSeededVolumes(of app: App) async throws {
-        let specs = context.cache.current.apps[app.name].map { $0.specs + [app] } ?? []
+        let specs: [App] =
+            context.cache.current.apps[app.name].map { $0.specs + [app] }
+            ?? [App(name: app.name, services: context.store.formerServices(of: app.name, isDeleted: true))]
         let flagged = context.store.unchangedVolumes(of: app.name).map { VolumeID(app: app.name, name: $0) }
         guard let volumes = Set(specs.flatMap(\.seededVolumes.keys) + flagged).sorted().nonEmpty else { return }
         let homes = context.cache.volumeCatalog(of: app.name).homes

@@ -50,6 +50,8 @@ package struct VolumeStatus: StoredValue {
     package var handover: [VolumeClaim] = []
     /// Whether a service that requires the admin role has used the volume. The flag remains set after the app is deleted.
     package var needsAdmin = false
+    /// Where services mount the volume. This remains after the app is deleted.
+    @OmittedIfEmpty package var mounts: [VolumeMount] = []
     /// Whether no container had written to a seeded volume when it was last inspected; nil if it never was.
     package var isUnchanged: Bool?
     /// The upgrades of the last deploy, by the images that a rollback would return to.

@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 package import StellarStore
 
 /// Records that an app was deleted, until it is certain that no concurrent deploy has kept the app.
@@ -26,6 +26,12 @@ package struct AppRemoval: StoredValue {
                 at: NestedKey(name, "\(stamp.rawValue)/\(index)/\(store.node)")
             )
         }
+    }
+
+    /// The last spec of a deleted app that did not fail; nil once all nodes have the deletion.
+    package static func lastSpec(of app: String, in store: any StoreBackend) -> App? {
+        let revisions: [Revision] = store.rows(in: Tables.removals, under: app).compactMap(\.value.revision)
+        return revisions.filter(\.failure.isEmpty).max { ($0.time, $0.number) < ($1.time, $1.number) }?.release.app
     }
 
     /// One record for each deletion that the app has survived, until its next deploy or rollback.

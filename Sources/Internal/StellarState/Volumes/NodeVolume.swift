@@ -54,6 +54,28 @@ extension StoreBackend {
         return volumes(of: app).map(\.status).filter { $0.isPrimary(under: catalog.primary(of: $0.volume)) }
     }
 
+    /// The services that last mounted the volumes of an app, with nothing but those mounts.
+    ///
+    /// - Parameter isDeleted: whether the app is deleted. A node that was away or of version 0.6 until then may have
+    ///   missed its last mounts, so the record of the deletion comes first.
+    package func formerServices(of app: String, isDeleted: Bool) -> [Service] {
+        let deleted: App? = isDeleted ? AppRemoval.lastSpec(of: app, in: self) : nil
+        var volumes: [String: [Volume]] = [:]
+        for status in primaries(of: app) {
+            for mount in deleted?.mounts(of: status.volume, after: status.mounts) ?? status.mounts {
+                let volume: Volume = mount.volume(status.volume)
+                if volumes[mount.service]?.contains(volume) != true {
+                    volumes[mount.service, default: []].append(volume)
+                }
+            }
+        }
+        return volumes.sorted { $0.key < $1.key }.map { name, mounts in
+            var service: Service = Service(name: name, image: "")
+            service.volumes = mounts
+            return service
+        }
+    }
+
     /// The app's volumes that a restore has emptied, and has not filled again.
     package func volumesAwaitingDumps(of app: String) -> [VolumeID] {
         primaries(of: app).filter(\.awaitsDump).map(\.volume).sorted()
