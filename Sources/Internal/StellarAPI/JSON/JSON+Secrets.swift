@@ -2,6 +2,9 @@
 
 extension SecretsSecret: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
-        ["name": name, "version": version, "updated_at": hasUpdatedAt ? updatedAt : nil, "services": services]
+        [
+            "name": name, "version": version, "updated_at": hasUpdatedAt ? updatedAt : nil, "services": services,
+            "trashed_at": hasTrashedAt ? trashedAt : nil,
+        ]
     }
 }

@@ -71,11 +71,9 @@ struct ApplicationsDelete: AppVerb {
             let data = try await AppData(of: app, with: client)
             try await withClient(limit: nil) { api in
                 for volume in data.volumes { _ = try await api.volumes.delete(volume) }
-                // If a volume stays, so do its passwords.
-                for secret in data.secrets {
-                    try await api.secrets.delete(.with { ($0.name, $0.toTrash) = (secret, true) })
-                }
             }
+            // If a volume stays, so do its passwords.
+            for secret in data.secrets { try await client.deleteSecret(secret, allowingGeneratedSecret: true) }
             report(app, "deleted")
             guard !data.description.isEmpty else { continue }
             console.note(

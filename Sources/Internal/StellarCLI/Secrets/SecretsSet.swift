@@ -8,7 +8,8 @@ struct SecretsSet: AppVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "set",
         abstract: "Set a secret, and update the services that use it.",
-        usage: "sctl [global options] secrets set <name> [--file <path> | --generate [--force]]",
+        usage:
+            "sctl [global options] secrets set <name> [--file <path> | --generate [--force] | --from-trash [--item <id>]]",
         discussion: """
             Waits for the rolling update, as a deploy does. If the update is rolled back, the secret keeps its old \
             value. You can set a secret before the app exists.
@@ -18,6 +19,7 @@ struct SecretsSet: AppVerb {
               pass show api | sctl secrets set shop.token  # Read it from stdin
               sctl secrets set shop.key --file key.pem     # Read it from a file
               sctl secrets set shop.session_key --generate
+              sctl secrets set shop.token --from-trash     # Undo 'sctl secrets rm'
             """
     )
 
@@ -38,13 +40,34 @@ struct SecretsSet: AppVerb {
     @Flag(help: "With --generate, replace the value if the secret already has one.")
     var force = false
 
+    @Flag(help: "Use a value from the trash. The current value, if there is one, goes to the trash.")
+    var fromTrash: Bool = false
+
+    @Option(
+        help: ArgumentHelp(
+            "With --from-trash, the ITEM from 'sctl secrets list --trash'. (default: the value that was removed last)",
+            valueName: "id"
+        )
+    )
+    var item: String?
+
     func validate() throws {
+        guard fromTrash || item == nil else { throw ValidationError("--item requires --from-trash") }
+        guard !fromTrash || file == "-" && !generate else {
+            throw ValidationError("--from-trash chooses the value; leave out --file and --generate")
+        }
         guard generate ? file == "-" : !force else {
             throw ValidationError("use either --file, or --generate with or without --force")
         }
     }
 
     func run(with client: ClusterClient) async throws {
+        if fromTrash {
+            try await follow(progress.progress) {
+                try await client.undeleteSecret(secret.name, item: item, progress: $0)
+            }
+            return report(secret.name, "undeleted")
+        }
         if generate {
             try await follow(progress.progress) {
                 try await client.generateSecret(secret.name, replacing: force, progress: $0)

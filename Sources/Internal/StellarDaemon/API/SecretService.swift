@@ -24,14 +24,13 @@ struct SecretService: Sendable {
                 },
                 .unary(StellarMethods.Secrets.list) { (request: SecretsListRequest, caller) in
                     var response = SecretsListResponse()
-                    response.secrets = try list(request.name, for: caller)
+                    response.secrets = try list(request, for: caller)
                     response.missing = await apps.context.nodesWithUnseenChanges(to: request.name).map(\.missing)
                     return response
                 },
                 .unary(StellarMethods.Secrets.delete, checkedBy: applications.permissions) {
                     (request: SecretsDeleteRequest, _, requester) in
-                    let (app, name) = try Self.parse(request.name)
-                    try await apps.secrets.delete(name, of: app, toTrash: request.toTrash, by: requester)
+                    try await delete(request, by: requester)
                 },
             ]
         )
@@ -43,27 +42,54 @@ struct SecretService: Sendable {
         _ progress: @escaping ProgressHandler
     ) async throws {
         let (app, name) = try Self.parse(request.name)
-        guard request.generate == request.value.isEmpty else {
-            throw AppError(.invalidArgument, "provide a value or ask for a generated one, but not both")
+        guard [!request.value.isEmpty, request.generate, request.fromTrash].count(where: \.self) == 1 else {
+            throw AppError(.invalidArgument, "provide a value, or ask for a generated one or for one from the trash")
+        }
+        guard request.fromTrash || request.item.isEmpty else {
+            throw AppError(.invalidArgument, "item requires from_trash")
         }
         var random = RandomSource.system
         let value = request.generate ? Array(AppSecrets.text(random.bytes(32)).utf8) : Array(request.value)
         let replaces = request.replace || !request.generate
-        guard let command = try await apps.secrets.set(name, of: app, to: value, replaces: replaces, by: requester)
-        else { return }
-        try await apps.commands.run(command, by: requester, progress)
+        let command: AppCommand? =
+            if request.fromTrash {
+                try await apps.secrets.setFromTrash(name, of: app, item: request.item.nonEmpty, by: requester)
+            } else {
+                try await apps.secrets.set(name, of: app, to: value, replaces: replaces, by: requester)
+            }
+        if let command { try await apps.commands.run(command, by: requester, progress) }
     }
 
-    private func list(_ app: String, for caller: Caller) throws -> [SecretsSecret] {
+    private func delete(_ request: SecretsDeleteRequest, by requester: Requester) async throws {
+        let (app, name): (String, String) = try Self.parse(request.name)
+        let allows: Bool = request.allowGeneratedSecret
+        guard request.purge else {
+            if request.trashOnly { throw AppError(.invalidArgument, "trash_only requires purge") }
+            return try await apps.secrets.delete(name, of: app, allowsGenerated: allows, by: requester)
+        }
+        try await apps.secrets.purge(
+            name,
+            of: app,
+            isTrashOnly: request.trashOnly,
+            allowsGenerated: allows,
+            by: requester
+        )
+    }
+
+    private func list(_ request: SecretsListRequest, for caller: Caller) throws -> [SecretsSecret] {
+        let app: String = request.name
         let desired = apps.context.cache.current.apps
-        var names = Set(apps.context.store.keys(in: Tables.secrets).map(\.parent)).union(desired.keys)
+        let keys: [NestedKey<String>] =
+            apps.context.store.keys(in: Tables.secrets) + apps.context.store.keys(in: Tables.secretTrash)
+        var names = Set(keys.map(\.parent)).union(desired.keys)
         if !app.isEmpty {
             if let problem = Name.problem(with: app) { throw AppError(.invalidArgument, "app: \(problem)") }
             try caller.checkApps([app])
             names = [app]
         }
-        return names.sorted().filter { caller.covers(Selection(app: $0)) }.flatMap { app in
+        return names.sorted().filter { caller.covers(Selection(app: $0)) }.flatMap { app -> [SecretsSecret] in
             let secrets = apps.secrets.secrets(of: app)
+            guard !request.trash else { return secrets.trash.map { SecretsSecret($0, of: app) } }
             let versions = secrets.versions.merging(desired[app]?.app.secretVersions ?? [:]) { _, pinned in pinned }
             return versions.sorted(by: <).map { name, version in
                 var message = SecretsSecret()
@@ -83,5 +109,14 @@ struct SecretService: Sendable {
         }
         if let problem = Secret.problem(withName: parts[1]) { throw AppError(.invalidArgument, problem) }
         return (parts[0], parts[1])
+    }
+}
+
+extension SecretsSecret {
+    fileprivate init(_ trashed: TrashedSecret, of app: String) {
+        self.init()
+        name = "\(app).\(trashed.name)"
+        version = trashed.item
+        trashedAt.seconds = trashed.time
     }
 }

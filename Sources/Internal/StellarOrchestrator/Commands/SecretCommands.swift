@@ -30,23 +30,99 @@ package struct SecretCommands: Sendable {
             }
             var random = context.random
             try secrets.set(name, to: value, now: context.clock.unixSeconds, random: &random)
-            guard let pinned = context.cache.current.apps[app]?.app.secretVersions[name],
-                let version = secrets.versions[name], version != pinned
-            else { return nil }
-            try context.cache.current.apps[app]?.checkNoRollout()
-            return .changeSecret(app, secret: name, version: version)
+            return try update(for: name, of: app, in: secrets)
         }
     }
 
-    /// Deletes a secret that no service uses.
-    package func delete(_ name: String, of app: String, toTrash: Bool = false, by requester: Requester) async throws {
+    /// Like ``set(_:of:to:replaces:by:)``, with a value from the trash.
+    ///
+    /// - Parameter item: a `TrashedSecret.item`; nil for the value that was removed last.
+    package func setFromTrash(
+        _ name: String,
+        of app: String,
+        item: String?,
+        by requester: Requester
+    ) async throws -> AppCommand? {
         try await change(app, by: requester) { secrets in
-            var random = context.random
-            guard !toTrash else {
-                return try secrets.moveToTrash(name, now: context.clock.unixSeconds, random: &random)
-            }
-            try secrets.delete(name, random: &random)
+            var random: RandomSource = context.random
+            try secrets.setFromTrash(name, item: item, now: context.clock.unixSeconds, random: &random)
+            return try update(for: name, of: app, in: secrets)
         }
+    }
+
+    private func update(for name: String, of app: String, in secrets: AppSecrets) throws -> AppCommand? {
+        guard let pinned = context.cache.current.apps[app]?.app.secretVersions[name],
+            let version = secrets.versions[name], version != pinned
+        else { return nil }
+        try context.cache.current.apps[app]?.checkNoRollout()
+        return .changeSecret(app, secret: name, version: version)
+    }
+
+    /// Moves a secret that no service uses to the trash.
+    ///
+    /// - Parameter allowsGenerated: whether a generated value may go although the app has volumes.
+    package func delete(
+        _ name: String,
+        of app: String,
+        allowsGenerated: Bool = false,
+        by requester: Requester
+    ) async throws {
+        try await change(app, by: requester) { secrets in
+            let value: SecretValue? = secrets.value(of: name, version: secrets.versions[name])
+            var random: RandomSource = context.random
+            try secrets.moveToTrash(name, now: context.clock.unixSeconds, random: &random)
+            // Volumes in the trash are no obstacle: the secret stays there as long as they do, and comes back with them.
+            guard !allowsGenerated, value?.isGenerated == true, let volume = volumes(of: app).first else { return }
+            let steps: Remedy =
+                context.cache.current.apps[app] == nil
+                ? Remedy("rm", "--volumes", app) : Remedy("volumes", "delete", volume)
+            throw Self.refusal(of: "\(app).\(name)", for: "volume \(volume)", advice: "To remove that data: \(steps)")
+        }
+    }
+
+    /// Permanently deletes a secret that no service uses, and its values in the trash.
+    ///
+    /// - Parameters:
+    ///   - isTrashOnly: keeps the secret itself, which may then be in use.
+    ///   - allowsGenerated: whether a generated value may go although the app has volumes, even if only in the trash.
+    package func purge(
+        _ name: String,
+        of app: String,
+        isTrashOnly: Bool,
+        allowsGenerated: Bool,
+        by requester: Requester
+    ) async throws {
+        try await change(app, by: requester) { secrets in
+            try requester.requireAdmin(because: "a purge cannot be undone")
+            var values: [SecretValue] = secrets.trash.filter { $0.name == name }.map(\.value)
+            if !isTrashOnly, let value = secrets.value(of: name, version: secrets.versions[name]) {
+                values.append(value)
+            }
+            var random: RandomSource = context.random
+            try secrets.purge(name, isTrashOnly: isTrashOnly, random: &random)
+            let trashed: [VolumeID] = context.store.trashedVolumes().map(\.item.status.volume).filter { $0.app == app }
+            guard !allowsGenerated, values.contains(where: \.isGenerated),
+                let volume = volumes(of: app).first ?? trashed.first
+            else { return }
+            throw Self.refusal(
+                of: "\(app).\(name)",
+                for: "volume \(volume)" + (volumes(of: app).isEmpty ? " in the trash" : ""),
+                advice: "To delete that data for good: \(Remedy("volumes", "delete", volume, "--purge"))"
+            )
+        }
+    }
+
+    private func volumes(of app: String) -> [VolumeID] {
+        let catalog: VolumeCatalog = context.cache.volumeCatalog(of: app)
+        return catalog.volumes.filter(catalog.exists)
+    }
+
+    private static func refusal(of secret: String, for data: String, advice: String) -> AppError {
+        AppError(
+            .failedPrecondition,
+            "secret \(secret) was generated, and \(data) may be of no use without it, because a later deploy would generate "
+                + "another value. \(advice). To remove the secret anyway, add --allow generated-secret"
+        )
     }
 
     /// Brings back an app's secrets from the trash, and returns notes for the user.

@@ -9,6 +9,9 @@ package struct SecretValue: Sendable, Hashable {
     /// When it was stored, in seconds since 1970.
     package var createdAt: Int64
 
+    /// Whether the value has the form of those that Stellar generates, and so is probably stored nowhere else.
+    package var isGenerated: Bool { bytes.count == 32 && bytes.allSatisfy(AppSecrets.alphabet.contains) }
+
     /// The time as decimal digits, a line feed, and the bytes.
     static let codec = TableCodec<Self> {
         Array("\($0.createdAt)\n".utf8) + $0.bytes
@@ -17,6 +20,17 @@ package struct SecretValue: Sendable, Hashable {
         else { return nil }
         return Self(bytes: Array(bytes[(end + 1)...]), createdAt: time)
     }
+}
+
+/// A value that a secret had until it was removed or replaced from the trash.
+package struct TrashedSecret: Sendable {
+    package var name: String
+    package var value: SecretValue
+
+    /// When the value went to the trash, in seconds since 1970.
+    package var time: Int64 { value.createdAt }
+    /// Identifies the value among those of its secret.
+    package var item: String { String(time) }
 }
 
 /// The secrets of one app, and the store changes that update them.
@@ -30,6 +44,8 @@ package struct AppSecrets {
     private static let maximumVersions = 500
     /// The most seconds between the removal of an app's first volume and that of its secrets, including clock skew.
     private static let removalTime: Int64 = 600
+    /// The characters of generated values and versions.
+    fileprivate static let alphabet: [UInt8] = Array("abcdefghijklmnopqrstuvwxyz234567".utf8)
 
     private let app: String
     private let desired: DesiredApp?
@@ -91,7 +107,7 @@ package struct AppSecrets {
     }
 
     /// Deletes all versions of a secret that no service uses.
-    package mutating func delete(_ name: String, random: inout RandomSource) throws(StellarError) {
+    private mutating func delete(_ name: String, random: inout RandomSource) throws(StellarError) {
         let users = users(of: name).map { "\(app).\($0)" }.joined(separator: ", ")
         guard users.isEmpty else {
             let advice = "remove it from the app file and deploy first"
@@ -105,7 +121,15 @@ package struct AppSecrets {
         changes.append(Tables.secretSalts.put(Self.text(random.bytes(16)), at: app))
     }
 
-    /// Like ``delete(_:random:)``, but keeps the current value as long as the trash keeps a volume.
+    /// Permanently deletes a secret's values in the trash, and unless `isTrashOnly` is set, the secret itself.
+    package mutating func purge(_ name: String, isTrashOnly: Bool, random: inout RandomSource) throws(StellarError) {
+        let trashed: [StoreEntry] = store.entries(in: Tables.secretTrash, prefix: "\(app)/\(name)/")
+        if isTrashOnly, trashed.isEmpty { throw notInTrash(name) }
+        if !isTrashOnly, versions[name] != nil || trashed.isEmpty { try delete(name, random: &random) }
+        changes += trashed.map { StoreChange($0.key, nil) }
+    }
+
+    /// Removes a secret that no service uses, and keeps its current value as long as the trash keeps a volume.
     package mutating func moveToTrash(_ name: String, now: Int64, random: inout RandomSource) throws(StellarError) {
         if let value = value(of: name, version: versions[name]) { try keepInTrash(value.bytes, of: name, now: now) }
         try delete(name, random: &random)
@@ -114,13 +138,45 @@ package struct AppSecrets {
     private mutating func keepInTrash(_ bytes: [UInt8], of name: String, now: Int64) throws(StellarError) {
         let rows = store.rows(in: Tables.secretTrash, under: app)
         guard rows.count < Self.maximumVersions else {
-            throw StellarError(.resourceExhausted, "the trash is full of secrets of \(app); try again in a day")
+            let purge: Remedy = Remedy("secrets", "rm", "\(app).NAME", "--purge", "--trash-only")
+            throw StellarError(.resourceExhausted, "the trash is full of secrets of \(app); to make room: \(purge)")
         }
         // An earlier removal's data may still need its own value.
         let time = rows.filter { $0.key.child.hasPrefix("\(name)/") }.map { $0.value.createdAt + 1 }.reduce(now, max)
         changes.append(
             Tables.secretTrash.put(SecretValue(bytes: bytes, createdAt: time), at: NestedKey(app, "\(name)/\(time)"))
         )
+    }
+
+    /// The values in the trash, sorted by name and then newest first. A value that has been brought back is left out, but
+    /// its record stays until it expires, because a failed update or older data may need it again.
+    package var trash: [TrashedSecret] {
+        let all: [TrashedSecret] = store.rows(in: Tables.secretTrash, under: app).map {
+            TrashedSecret(name: String($0.key.child.prefix { $0 != "/" }), value: $0.value)
+        }
+        return all.filter { $0.value.bytes != value(of: $0.name, version: versions[$0.name])?.bytes }
+            .sorted { ($0.name, $1.time) < ($1.name, $0.time) }
+    }
+
+    /// Gives a secret a value from the trash. The value that this replaces goes to the trash.
+    ///
+    /// - Parameter item: a ``TrashedSecret/item``; nil for the value that was removed last.
+    package mutating func setFromTrash(
+        _ name: String,
+        item: String?,
+        now: Int64,
+        random: inout RandomSource
+    ) throws(StellarError) {
+        guard let old = trash.first(where: { $0.name == name && item ?? $0.item == $0.item }) else {
+            throw notInTrash(name)
+        }
+        if let current = value(of: name, version: versions[name]) { try keepInTrash(current.bytes, of: name, now: now) }
+        try set(name, to: old.value.bytes, now: now, random: &random)
+    }
+
+    private func notInTrash(_ name: String) -> StellarError {
+        let list: Remedy = Remedy("secrets", "list", "--trash", app)
+        return StellarError(.notFound, "no matching value of secret \(app).\(name) in the trash (see: \(list))")
     }
 
     /// Brings back the secrets in the trash, except those that a service is using with another value. A value that this
@@ -134,20 +190,23 @@ package struct AppSecrets {
     ) throws(StellarError) -> (restored: [String], inUse: [String]) {
         func distance(of value: SecretValue) -> Int64 { abs(value.createdAt - (removal ?? .max / 2)) }
         let rows = store.rows(in: Tables.secretTrash, under: app).filter {
-            removal == nil || distance(of: $0.value) <= Self.removalTime
+            // A secret may have been removed long after the data.
+            $0.value.createdAt >= (removal ?? 0) - Self.removalTime
         }
         let byName = Dictionary(rows.map { (String($0.key.child.prefix { $0 != "/" }), $0.value) }) {
             distance(of: $1) < distance(of: $0) ? $1 : $0
         }
         var result: (restored: [String], inUse: [String]) = ([], [])
         for (name, old) in byName.sorted(by: { $0.key < $1.key }) {
-            let current = value(of: name, version: versions[name])?.bytes
-            guard current != old.bytes else { continue }
+            let current: SecretValue? = value(of: name, version: versions[name])
+            guard current?.bytes != old.bytes else { continue }
+            // The secret got a new value while the data was still in use.
+            if let current, let removal, old.createdAt < removal, current.createdAt <= removal { continue }
             guard users(of: name).isEmpty else {
                 result.inUse.append(name)
                 continue
             }
-            if let current { try keepInTrash(current, of: name, now: now) }
+            if let current { try keepInTrash(current.bytes, of: name, now: now) }
             try set(name, to: old.bytes, now: now, random: &random)
             result.restored.append(name)
         }
@@ -156,8 +215,7 @@ package struct AppSecrets {
 
     /// A URL-safe text with one character for each byte, which keeps five of its bits.
     package static func text(_ bytes: some Sequence<UInt8>) -> String {
-        let alphabet = Array("abcdefghijklmnopqrstuvwxyz234567".utf8)
-        return String(decoding: bytes.map { alphabet[Int($0 % 32)] }, as: UTF8.self)
+        String(decoding: bytes.map { alphabet[Int($0 % 32)] }, as: UTF8.self)
     }
 
     private mutating func add(_ name: String, version: String, _ value: SecretValue) throws(StellarError) {

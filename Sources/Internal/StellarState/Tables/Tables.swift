@@ -83,7 +83,7 @@ package enum Tables {
     /// A random text for each app that changes when a secret is deleted, so that the secret is not generated again.
     package static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
 
-    /// The secrets that were removed together with their app's volumes, by app, name and time of the removal.
+    /// The values of removed secrets, by app, name and time of the removal.
     package static let secretTrash = Table<NestedKey<String>, SecretValue>(
         bucket: StoreBucket.secrets,
         prefix: "trash/",
