@@ -116,6 +116,7 @@ extension VolumeStatus {
         var status = VolumeStatus(claim: claim, role: .primary, createdAt: createdAt)
         status.sequence = sequence
         status.needsAdmin = needsAdmin
+        status.mounts = mounts
         status.lastUse = lastUse
         status.untracked = untracked
         // Data that changes its place may be of any time.

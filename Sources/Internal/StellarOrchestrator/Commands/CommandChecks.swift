@@ -98,6 +98,9 @@ struct CommandChecks {
             try CheckFailures(claims(of: App(name: command.app, services: next.services))).check()
         }
         try checkVolumes(of: next, replacing: plan.before, allowsEmpty: request.allowsEmptyVolumes)
+        guard !request.allowsSplitData else { return }
+        let splits: [DataSplit] = plan.dataSplits(by: command, catalog: context.cache.volumeCatalog(of: command.app))
+        try CheckFailures(splits.map { $0.refusal(of: command) }).check()
     }
 
     /// Throws if a node would start the rollout without its first steps. Any node may come to drive it.
@@ -192,7 +195,8 @@ struct CommandChecks {
         try next.checkKeepsData(
             of: previous,
             catalog: catalog,
-            unchanged: context.store.unchangedVolumes(of: next.app.name)
+            unchanged: context.store.unchangedVolumes(of: next.app.name),
+            former: context.store.formerServices(of: next.app.name, isDeleted: previous == nil)
         )
     }
 
