@@ -13,7 +13,7 @@ struct ClusterHealth: Verb {
             Exits with 9 if there is a problem, and with 5 if no node can be reached. A node that is down is a problem until you remove it, but a node that \
             has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
             So are failed, overdue and damaged backups. \
-            Diverged data and overdue standby copies are only warnings.
+            Diverged data, overdue standby copies and volumes without backups are only warnings.
 
             With --verbose, STATE is 'converged' if a node has all writes from the reachable nodes. 'behind node-2 \
             (4s)' means that it is missing the last 4 seconds of writes from node-2. QUARANTINED counts the writes \

@@ -67,6 +67,7 @@ struct ClusterService: Sendable {
                     if cluster.store.isRehearsal {
                         response.backups = "This cluster is a rehearsal, and makes no backups."
                     }
+                    if cache.hasVolumesWithoutBackups { response.warnings.append(BackupStatus.absenceWarning) }
                     if let backups = BackupStatus(in: cluster.store) {
                         let now = cluster.clock.unixSeconds
                         response.backups = backups.summary(now: now)

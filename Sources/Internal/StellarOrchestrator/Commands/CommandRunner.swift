@@ -351,15 +351,17 @@ package struct CommandRunner: Sendable {
             try pending.checkNotSuperseded(name, since: start, peers: peers)
             guard cache.versions[name] == basis else { continue }
             try checks.recheck(plan, for: request)
+            let reminder: BackupReminder = BackupReminder(for: request, from: previous, to: desired, in: context.store)
             // Write the revision even if it equals the current one, so that it overrides any different revision on an
             // unreachable node.
             if let records = try await context.writer.write(
                 desired,
                 for: command,
                 by: request.requester,
-                from: request.provenance,
+                from: reminder.provenance,
                 after: basis
             ) {
+                reminder.report(to: progress)
                 return (previous, desired, records)
             }
         }

@@ -22,6 +22,13 @@ extension Service {
 }
 
 extension App {
+    /// Whether a service writes to a volume that it has not left out of backups.
+    package var hasVolumesToBackUp: Bool {
+        services.contains { service in
+            service.volumes.contains { !$0.readOnly && service.backsUp(VolumeID(app: name, name: $0.name)) }
+        }
+    }
+
     /// Whether a backup has everything that the services write, so that it can undo a deploy.
     package var backsUpAllData: Bool {
         services.allSatisfy { service in

@@ -10,6 +10,8 @@ package struct BackupOutcome: Sendable, Hashable, Codable {
         case backup
         /// A backup was complete.
         case success
+        /// A backup lacked only host paths that wait for the operator, such as one that is too large. The errors name them.
+        case leftOut = "left-out"
         /// Old backups were deleted, and a part of the data was read back.
         case maintenance
         /// Stored data was found to be damaged.
@@ -34,6 +36,11 @@ package struct BackupStatus: Sendable {
     private static let hour: Int64 = 3600
     private static let day = 24 * hour
 
+    /// For a cluster that has volumes and makes no backups.
+    package static let absenceWarning: String =
+        "Volumes are not backed up, because there are no scheduled backups. To turn them on: "
+        + "\(Remedy("backups", "setup", "URL"))"
+
     package var outcomes: [BackupOutcome.Kind: BackupOutcome]
     package var preferences = BackupPreferences()
     private var predatesRotation = false
@@ -56,10 +63,15 @@ package struct BackupStatus: Sendable {
         outcomes[kind].flatMap { (0...now + Self.hour).contains($0.time) ? $0.time : nil }
     }
 
+    /// The start of the last backup that a retry could not improve.
+    private func lastFinished(now: Int64) -> Int64? {
+        [.success, .leftOut].compactMap { time(of: $0, now: now) }.max()
+    }
+
     /// The first backup starts 10 minutes after setup. Retries wait 15 minutes at first, and up to 8 hours.
     package func isBackupDue(now: Int64) -> Bool {
         guard !predatesRotation else { return false }
-        let success = time(of: .success, now: now)
+        let success = lastFinished(now: now)
         if let start = time(of: .start, now: now), start > success ?? 0 {
             let attempts = min(max(outcomes[.start]?.count ?? 1, 1), 6)
             return now >= min(start + Self.hour / 4 * (1 << (attempts - 1)), preferences.next(after: start))
@@ -78,7 +90,7 @@ package struct BackupStatus: Sendable {
 
     /// Whether a complete backup is 12 hours late, which for nightly backups is 36 hours after the last one.
     package func isOverdue(now: Int64) -> Bool {
-        let last = time(of: .success, now: now) ?? time(of: .setup, now: now) ?? 0
+        let last = lastFinished(now: now) ?? time(of: .setup, now: now) ?? 0
         return now - last > preferences.interval(after: last) + 12 * Self.hour
     }
 
@@ -105,7 +117,10 @@ package struct BackupStatus: Sendable {
 
     /// One sentence about the fault. It has no details, because errors can quote an app's output.
     package func problem(now: Int64) -> String? {
-        switch fault(now: now) {
+        if fault(now: now) == .failed, let leftOut = outcomes[.leftOut], leftOut.time == outcomes[.backup]?.time {
+            return "The last backup lacks \(leftOut.errors.prefix(3).joined(separator: ", "))."
+        }
+        return switch fault(now: now) {
         case .paused: "Backups are paused, because the cluster's keys were rotated."
         case .damaged: "The stored backups are damaged."
         case .failed: "The last backup failed."
@@ -119,7 +134,23 @@ package struct BackupStatus: Sendable {
 extension StoreBackend {
     package var backupSettings: BackupSettings? { self.get(.only, from: Tables.backupSettings) }
 
+    /// Whether the cluster makes no scheduled backups, although it is neither a rehearsal nor being restored.
+    package var lacksBackups: Bool {
+        backupSettings.map { $0.isOff && !$0.isRehearsal } ?? !contains(.only, in: Tables.clusterRestore)
+    }
+
     package func backupOutcome(_ kind: BackupOutcome.Kind) -> BackupOutcome? {
         self.get(kind.rawValue, from: Tables.backupOutcomes)
+    }
+}
+
+extension LiveAppCache {
+    /// Whether the cluster makes no backups, although a volume has data that they would save.
+    package var hasVolumesWithoutBackups: Bool {
+        store.lacksBackups
+            && volumeCatalog().claims.contains { claim in
+                let users: [Service] = current.apps[claim.volume.app]?.app.services(using: claim.volume) ?? []
+                return claim.hasData && (users.isEmpty || users.contains { $0.backsUp(claim.volume) })
+            }
     }
 }
