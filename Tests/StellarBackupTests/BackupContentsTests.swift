@@ -47,6 +47,7 @@ struct BackupContentsTests {
         saved.hostPaths = [try #require(NodePath("n:/srv/a:b,c%2C")): 9]
         saved.missing = ["volume a.logs"]
         saved.omitted = ["x,complete"]
+        saved.leftOut = [try #require(NodePath("n:/srv/large,complete"))]
         #expect(catalog(saved).backups == [saved])
         #expect(saved.volumes[data] != nil && saved.volumes[VolumeID(app: "a", name: "logs")] == nil)
     }
@@ -87,6 +88,15 @@ struct BackupContentsTests {
         #expect(retention.kept(of: backups + later, now: 99 * day) == ["n3", "n4", "n13", "n99"])
         #expect(BackupRetention(counts: ["daily": 2]).kept(of: Array(backups[..<3]), now: 0) == ["n2", "n3"])
     }
+
+    @Test func aHostPathThatIsTooLargeDoesNotAffectRetention() throws {
+        let path = try #require(NodePath("n:/srv/media"))
+        var backups = (1...8).map { backup(on: $0, isComplete: $0 <= 3) }
+        backups[1].hostPaths = [path: 1]
+        for index in 3...6 { backups[index].leftOut = [path] }
+        // The last backup has failed, and the second has the newest copy of the path.
+        #expect(BackupRetention(counts: ["last": 2]).kept(of: backups, now: 8 * day) == ["n2", "n6", "n7", "n8"])
+    }
 }
 
 struct BackupQueueTests {
@@ -123,6 +133,19 @@ struct BackupPreferencesTests {
         for options in invalid {
             #expect(throws: StellarError.self) { try preferences.apply(.with { $0.options = options }) }
         }
+    }
+
+    @Test func aHostPathThatIsTooLargeIsReportedButNotRetried() {
+        let start = 9 * day + 3 * 3600
+        var status = BackupStatus(outcomes: [
+            .success: BackupOutcome(time: day), .start: BackupOutcome(time: start, count: 1),
+            .backup: BackupOutcome(time: start, errors: ["partial"]),
+            .leftOut: BackupOutcome(time: start, errors: ["host path n:/srv of a"]),
+        ])
+        #expect(!status.isBackupDue(now: start + day - 1) && status.isBackupDue(now: start + day))
+        #expect(!status.isOverdue(now: start + day) && status.problem(now: start)?.contains("n:/srv") == true)
+        status.outcomes[.backup]?.time += day
+        #expect(status.problem(now: start + day)?.contains("n:/srv") == false)
     }
 
     @Test func theScheduleSetsTheDeadlines() {

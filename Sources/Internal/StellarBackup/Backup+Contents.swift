@@ -14,6 +14,7 @@ extension BackupCatalog.Backup {
         var tags: [String] = volumes.map { "volume=\($1):\($0)" }
         tags += dumps.map { "dump=\($1):\($0)" }
         tags += hostPaths.map { "host-path=\($1):\($0)" }
+        tags += leftOut.map { "left-out=\($0)" }
         tags.sort()
         for (name, notes) in [("missing", missing), ("omitted", omitted)] {
             var size = 0
@@ -53,6 +54,7 @@ extension BackupCatalog.Backup {
         volumes = sizes("volume") { VolumeID($0) }
         dumps = sizes("dump") { ContainerID($0) }
         hostPaths = sizes("host-path") { NodePath($0) }
+        leftOut = Set(texts("left-out").compactMap { NodePath($0) })
         missing = texts("missing")
         omitted = texts("omitted")
         edition = texts("edition").first.flatMap { UInt16($0) }.map(Int.init) ?? 0

@@ -38,6 +38,8 @@ struct BackupCatalog: Sendable {
         var hostPaths: [NodePath: UInt64] = [:]
         /// Names the data that could not be saved.
         var missing: [String] = []
+        /// The host paths that wait for the operator, if they are all that is ``missing``; see ``BackupFailure/leftOut``.
+        var leftOut: Set<NodePath> = []
         /// Describes the data that was left out on purpose.
         var omitted: [String] = []
         /// Counts the manifests that the backup has stored.

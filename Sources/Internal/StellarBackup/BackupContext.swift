@@ -22,6 +22,8 @@ package struct BackupContext: Sendable {
     var access: AccessParts?
     /// nil in simulations.
     var history: DiskHistory?
+    /// nil in simulations.
+    var hostMounts: LocalHostMounts?
     var random: RandomSource
     var logger: Logger
     /// Per-app lock, so that no restore installs data that a newer one is deleting.
@@ -35,6 +37,7 @@ package struct BackupContext: Sendable {
         host: any BackupHost,
         access: AccessParts?,
         history: DiskHistory? = nil,
+        hostMounts: LocalHostMounts? = nil,
         random: RandomSource = .system,
         logger: Logger
     ) {
@@ -44,6 +47,7 @@ package struct BackupContext: Sendable {
         self.host = host
         self.access = access
         self.history = history
+        self.hostMounts = hostMounts
         self.random = random
         self.logger = logger
     }

@@ -54,6 +54,7 @@ package final class BackupCoordinator: Sendable {
             return try await backUp(
                 app: app,
                 by: .daemon,
+                isBeforeDeploy: true,
                 report: { _ in },
                 onWait: { note("\(Self.waitingForDeletion).") }
             ).id
@@ -181,12 +182,13 @@ package final class BackupCoordinator: Sendable {
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
             try context.checkNoRotation(since: settings)
-            let failed = store.backupOutcome(.start).flatMap {
-                $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
-            }
+            let finished: Int64? = [.success, .leftOut].compactMap { store.backupOutcome($0)?.time }.max()
+            let failed = store.backupOutcome(.start).flatMap { $0.time > finished ?? 0 ? $0.count : nil }
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
             try await recording(.backup, BackupOutcome(time: time)) { _ in
-                let backup = try await makeBackup(of: nil, with: settings, by: requester, report: report)
+                let (backup, error) = try await makeBackup(of: nil, with: settings, by: requester, report: report)
+                if !backup.leftOut.isEmpty { await record(.leftOut, BackupOutcome(time: time, errors: backup.missing)) }
+                if let error { throw error }
                 await record(.success, BackupOutcome(time: time))
                 report(.with { $0.backup = backup.info })
             }
@@ -194,9 +196,12 @@ package final class BackupCoordinator: Sendable {
     }
 
     /// Backs up one app. Throws unless all of it was saved.
+    ///
+    /// - Parameter isBeforeDeploy: whether to accept that host paths wait for the operator, which has its own alert.
     private func backUp(
         app: String,
         by requester: Requester,
+        isBeforeDeploy: Bool = false,
         report: @escaping BackupReporter,
         onWait: () -> Void
     ) async throws -> BackupCatalog.Backup {
@@ -209,7 +214,14 @@ package final class BackupCoordinator: Sendable {
             // A deletion can also begin between two parts of the backup.
             return try await session.waitingForLock(onWait: onWait) {
                 try await session.repository.testWriting()
-                return try await makeBackup(of: app, with: context.settings(), by: requester, report: report)
+                let (backup, error) = try await makeBackup(
+                    of: app,
+                    with: context.settings(),
+                    by: requester,
+                    report: report
+                )
+                if let error, !isBeforeDeploy || backup.leftOut.isEmpty { throw error }
+                return backup
             }
         }
     }
@@ -232,14 +244,14 @@ package final class BackupCoordinator: Sendable {
 
     // MARK: Steps
 
-    /// Backs up one app, or with nil the cluster. Throws unless every part succeeded.
+    /// Backs up one app, or with nil the cluster. Also returns an error if a part failed.
     private func makeBackup(
         of app: String?,
         with settings: BackupSettings,
         by requester: Requester,
         mayRepeat: Bool = true,
         report: @escaping BackupReporter
-    ) async throws -> BackupCatalog.Backup {
+    ) async throws -> (BackupCatalog.Backup, StellarError?) {
         let session = try context.session(at: settings.location, for: requester, report: report)
         let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
         var run = try await BackupRun(
@@ -259,9 +271,9 @@ package final class BackupCoordinator: Sendable {
         guard backup.missing.isEmpty else {
             report(.with { $0.backup = backup.info })
             let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
-            throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
+            return (backup, StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)"))
         }
-        return backup
+        return (backup, nil)
     }
 
     /// Prepares to write to the repository, and returns its backups.

@@ -19,6 +19,7 @@ enum BackupJob: Sendable {
         var spareDumps: [SavedDump] = []
         var images: [SavedImages] = []
         var hostPaths: [SavedHostPath] = []
+        var skippedHostPaths: [NodePath] = []
         var failures: [BackupFailure] = []
         /// Whether the app failed because it was deployed during the backup.
         var isOutdated = false
@@ -28,8 +29,9 @@ enum BackupJob: Sendable {
     func failure(_ reason: String) -> BackupFailure {
         switch self {
         case .app(let app, _, let plan):
-            let parts: [String] =
+            var parts: [String] =
                 plan.volumeGroups.joined().map { "volume \($0)" } + plan.dumps.map { "dump \($0.replica)" }
+            parts += plan.hostMounts.map { "host path \($0.mount.path.withoutRemedies) of \(app)" }
             return BackupFailure(
                 apps: [app],
                 parts: parts.nonEmpty ?? ["app \(app)"],
@@ -75,9 +77,17 @@ struct BackupWorker {
             switch job {
             case .app(let app, let desired, let plan):
                 if let reason = plan.obstacle { throw StellarError(.failedPrecondition, reason) }
-                for group in plan.volumeGroups { await save(group, of: plan) }
+                if let desired {
+                    result = await session.saveHostMounts(of: desired.app, in: plan, backup: backup) { [self] in
+                        try await perform($0, on: $1)
+                    }
+                }
+                let saved: Set<VolumeID> = Set(result.volumes.map(\.status.volume))
+                for group in plan.volumeGroups { await save(group.filter { !saved.contains($0) }, of: plan) }
                 await saveDumps(of: plan, in: desired)
-                if !plan.volumeGroups.isEmpty || !plan.dumps.isEmpty { checkUnchanged(app, since: desired) }
+                if !plan.volumeGroups.isEmpty || !plan.dumps.isEmpty || !plan.hostMounts.isEmpty {
+                    checkUnchanged(app, since: desired)
+                }
             case .images(let app, let state):
                 let outcome = try await limited { [backup] in await $0.saveImages(of: state, only: app, backup: backup)
                 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 
 /// Describes one backup. It is stored last, so a backup that was interrupted has none and does not count.
 struct BackupManifest: Sendable, Codable {
@@ -11,6 +12,8 @@ struct BackupManifest: Sendable, Codable {
     /// The dumps whose data may also be in ``volumes``. A restore loads one only if the service has since set `backup.replaces`.
     var spareDumps: [SavedDump] = []
     var hostPaths: [SavedHostPath] = []
+    /// The host paths of apps that had no data to save, such as sockets.
+    @OmittedIfEmpty var skippedHostPaths: [NodePath] = []
 }
 
 /// A part of a backup that failed.
@@ -20,4 +23,6 @@ struct BackupFailure: Sendable, Hashable, Codable {
     /// Names the data that the backup lacks, such as `volume shop.db`.
     var parts: [String]
     var reason: String
+    /// The host path, if every backup will lack it until the operator acts, for example because it is too large.
+    var leftOut: NodePath?
 }

@@ -1,7 +1,7 @@
 import StellarCore
 import StellarState
 
-/// The volumes and dumps to back up for one app. All of its data is saved, replaced by a dump, or listed in ``notCovered``.
+/// The volumes, host paths and dumps to back up for one app. All of its data is saved, replaced by a dump, or listed in ``notCovered``.
 struct BackupPlan: Sendable {
     /// The volumes that have data. Volumes that share a container form a group, and are captured together.
     var volumeGroups: [[VolumeID]] = []
@@ -9,15 +9,17 @@ struct BackupPlan: Sendable {
     var excluded: [VolumeID: [String]] = [:]
     /// `replaces` is nil if the service does not declare which volumes its dump replaces.
     var dumps: [(replica: ContainerID, node: String, replaces: [VolumeID]?)] = []
-    /// Describes each place with data that is left out, such as a bind mount.
+    var hostMounts: [PlannedHostMount] = []
+    /// The directories that the backup has apart from apps.
+    let chosenHostPaths: [NodePath]
+    /// Describes each place with data that is left out on purpose.
     var notCovered: [String] = []
     /// Why the app cannot be backed up now; nil if it can.
     var obstacle: String?
 
-    /// - Parameters:
-    ///   - desired: nil if the app was removed, and only its volumes remain.
-    ///   - hostPaths: the directories that the backup has apart from apps.
+    /// - Parameter desired: nil if the app was removed, and only its volumes remain.
     init(of desired: DesiredApp?, volumes: VolumeCatalog, hostPaths: [NodePath] = []) {
+        chosenHostPaths = hostPaths
         obstacle = desired?.restore?.explanation
         guard obstacle == nil else { return }
         let existing = volumes.volumes.filter { volumes.claims(of: $0).contains(where: \.hasData) }
@@ -34,16 +36,7 @@ struct BackupPlan: Sendable {
                 volumeGroups = volumeGroups.filter { !joined.contains($0) } + [joined.joined().sorted()]
             }
         }
-        for var service in desired.app.services {
-            // A global service has no `dataMounts`, because they do not decide where it runs.
-            service.isGlobal = false
-            let nodes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
-            for path in service.dataMounts.map(\.normalSource) {
-                let saved = Set(hostPaths.filter { path.isPath(atOrBelow: $0.path) }.map(\.node))
-                guard saved.isEmpty || !saved.isSuperset(of: nodes) else { continue }
-                notCovered.append("host path \(path) of \(desired.app.name).\(service.name) (a bind mount)")
-            }
-        }
+        addHostMounts(of: desired)
     }
 
     /// The paths that the services leave out of each volume.
@@ -66,6 +59,26 @@ struct BackupPlan: Sendable {
         guard let paths = Self.exclusions(in: [volume], of: app)[volume] else { return }
         excluded[volume] = paths
         notCovered.append("\(paths.joined(separator: ", ")) in volume \(volume) (backup_exclude)")
+    }
+
+    private mutating func addHostMounts(of desired: DesiredApp) {
+        hostMounts = desired.backedUpHostMounts
+        for mount in hostMounts.map(\.mount) where !mount.excluded.isEmpty {
+            let paths: String = mount.excluded.joined(separator: ", ")
+            notCovered.append("\(paths) in host path \(mount.path) of \(desired.name) (backup_exclude)")
+        }
+        for service in desired.app.services {
+            let mounts: [HostMount] = service.hostMounts
+            let written: Set<String> = service.dataFolders
+            for path in Set(service.mounts.filter { written.contains($0.source) }.map(\.normalSource)).sorted() {
+                guard !hostMounts.contains(where: { $0.mount.path == path }),
+                    !chosenHostPaths.contains(where: { path.isPath(atOrBelow: $0.path) })
+                else { continue }
+                let choice: String = service.backup == .disabled ? "\"backup\" is false" : "backup_exclude"
+                let reason: String = mounts.contains { $0.path == path } ? choice : "a system directory"
+                notCovered.append("host path \(path) of \(desired.name).\(service.name) (\(reason))")
+            }
+        }
     }
 
     private mutating func addDumps(of desired: DesiredApp) {

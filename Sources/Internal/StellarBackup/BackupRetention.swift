@@ -23,12 +23,15 @@ struct BackupRetention: Sendable {
     func kept(of backups: [BackupCatalog.Backup], now: Int64, needed: Set<String> = []) -> Set<String> {
         let whole = backups.filter { $0.scope == nil }
         // Partial backups never displace complete ones, nor the newest copy of any data that has been failing since.
-        var kept = matchingRules(whole).union(matchingRules(whole.filter(\.isComplete)))
+        var kept = matchingRules(whole).union(matchingRules(whole.filter(\.hasAllItCan)))
         // Only names from cluster backups count. Otherwise a deployer could keep every backup of an app by renaming a volume.
         var unseen = Set(whole.flatMap(\.names))
-        for backup in backups.reversed().prefix(while: { !$0.isComplete }) where backup.beforeRestore == nil {
+        for backup in backups.reversed().prefix(while: { !$0.hasAllItCan }) where backup.beforeRestore == nil {
             if !unseen.isDisjoint(with: backup.names) { kept.insert(backup.id) }
             unseen.subtract(backup.names)
+        }
+        for path in whole.last(where: \.hasAllItCan)?.leftOut ?? [] {
+            if let newest = whole.last(where: { $0.hostPaths[path] != nil }) { kept.insert(newest.id) }
         }
         let recent = Self.recent(backups, now: now)
         kept.formUnion(recent.filter { $0.beforeRestore != nil }.map(\.id))
@@ -74,6 +77,9 @@ extension BackupContext {
 }
 
 extension BackupCatalog.Backup {
+    /// Whether it is complete, apart from the host paths that wait for the operator.
+    fileprivate var hasAllItCan: Bool { isComplete || scope == nil && !leftOut.isEmpty }
+
     /// The names of its complete apps and of its parts.
     fileprivate var names: Set<String> { apps.union(contents.map(\.name)) }
 }

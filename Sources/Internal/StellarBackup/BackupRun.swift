@@ -66,8 +66,14 @@ struct BackupRun {
         // New apps and those that failed last time go last, so that even many slow ones cannot delay the others.
         let proven = catalog.backups.last { $0.scope == nil }?.apps ?? []
         var first: [BackupJob] = [.images(of: scope, state)]
-        var last: [BackupJob] =
-            scope == nil ? context.cluster.store.backupPreferences.hostPaths.map(BackupJob.hostPath) : []
+        let nodes: [NodeView] = await context.cluster.nodes()
+        let chosen: [NodePath] = scope == nil ? context.cluster.store.backupPreferences.hostPaths : []
+        let mounts: [PlannedHostMount] = plans.flatMap(\.plan.hostMounts)
+        var last: [BackupJob] = chosen.filter { path in
+            // The job of an app that mounts the directory saves it.
+            nodes.objectionToHostMounts(on: path.node) != nil
+                || !mounts.contains { $0.mount == HostMount(path: path.path) && $0.nodes.contains(path.node) }
+        }.map(BackupJob.hostPath)
         for (app, desired, var plan) in plans {
             if restoring.contains(app) { plan.obstacle = "it is being restored" }
             if proven.contains(app) {
@@ -133,10 +139,12 @@ struct BackupRun {
         manifest.spareDumps = results.flatMap(\.spareDumps)
         manifest.images = results.flatMap(\.images)
         manifest.hostPaths = results.flatMap(\.hostPaths)
+        manifest.skippedHostPaths = results.flatMap(\.skippedHostPaths)
         backup.setContents(to: manifest)
         let failures = failures
         backup.apps = apps.subtracting(failures.flatMap(\.apps))
         backup.missing = failures.flatMap(\.parts)
+        backup.leftOut = failures.allSatisfy { $0.leftOut != nil } ? Set(failures.compactMap(\.leftOut)) : []
         backup.isComplete = failures.isEmpty && backup.scope == nil
         backup.edition += 1
         try await session.repository.save(manifest, of: backup)

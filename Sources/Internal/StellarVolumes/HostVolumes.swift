@@ -1,5 +1,5 @@
 package import Logging
-package import NIOCore
+import NIOCore
 package import StellarAgent
 package import StellarCore
 package import StellarRuntime
@@ -140,6 +140,17 @@ package struct HostVolumes: VolumeBackend {
         try await mounting(volumes).filter(\.hasProcess).compactMap { ContainerID($0.id) }.sorted()
     }
 
+    /// The containers that have a process, and can write to one of these host paths or to a part of one.
+    package func writers(of paths: [String]) async throws -> [ContainerID] {
+        let writing: [ContainerInfo] = try await containers.containers(filters: []).filter { container in
+            container.hasProcess
+                && folders.writableSources(of: container).contains { source in
+                    !source.isSystemPath && paths.contains { $0.isPath(atOrBelow: source) || source.isPath(below: $0) }
+                }
+        }
+        return writing.compactMap { ContainerID($0.id) }.sorted()
+    }
+
     private func mounting(_ volumes: [VolumeID]) async throws -> [ContainerInfo] {
         try await containers.containers(filters: []).filter { container in
             guard let app = ContainerID(container.id)?.app, volumes.contains(where: { $0.app == app }) else {
@@ -207,25 +218,6 @@ package struct HostVolumes: VolumeBackend {
         var sizes: [String: UInt64] = [:]
         for (id, tree) in trees { sizes[id] = try await sizeCache.measure(tree) }
         return sizes
-    }
-
-    /// Reads a volume as a tar archive, and returns its checksum.
-    ///
-    /// - Parameter replaced: Reads the files that deploys have replaced, instead of the data.
-    package func pack(
-        _ id: VolumeID,
-        replaced: Bool = false,
-        _ body: (ByteBuffer) async throws -> Void
-    ) async throws -> ContentDigest {
-        guard !replaced || VolumeFolders.isDirectory(folders.replaced(id)) else {
-            throw StellarError(.notFound, "no deploy has overwritten a file of volume \(id) on this node")
-        }
-        var hasher = ContentHasher(.sha256)
-        try await VolumeArchive.pack(replaced ? folders.replaced(id) : folders.data(id)) { bytes in
-            bytes.withUnsafeReadableBytes { hasher.update($0) }
-            try await body(bytes)
-        }
-        return hasher.finish()
     }
 
     /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.

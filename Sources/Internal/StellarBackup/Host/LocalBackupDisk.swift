@@ -18,8 +18,9 @@ struct LocalBackupDisk: BackupDisk {
         for task: SaveVolumes,
         in session: BackupSession
     ) async throws -> [SavedVolume] {
-        try await VolumeCapture.with(task.volumes, in: folders, isForBackup: true, excluding: task.excluded) {
-            try await VolumeSaver(task: task, folders: folders, session: session).save(statuses, with: $0)
+        try await VolumeCapture.with(task.volumes, in: folders, purpose: .backup, excluding: task.excluded) {
+            let saver: VolumeSaver = VolumeSaver(task: task, folders: folders, session: session)
+            return task.saved(statuses, as: try await saver.save(statuses, with: $0))
         }
     }
 

@@ -6,45 +6,47 @@ import StellarStore
 import StellarVolumes
 import Synchronization
 
-/// Saves the directories of volumes.
+/// Saves the directories of volumes, and the host paths that are captured with them.
 ///
 /// restic first reads the live volumes. A volume that has changed meanwhile gets a second snapshot, from a `VolumeCapture`.
 struct VolumeSaver {
+    struct HostPaths: Sendable {
+        /// By the volume that stands for each in the capture and in its snapshot.
+        var trees: [VolumeID: HostTree]
+        var repository: ResticRepository
+        /// The directory for their ``VolumeSaver/parentFile(of:)``.
+        var parents: String
+        var captured: CapturedHostPaths
+    }
+
     var task: SaveVolumes
     var folders: VolumeFolders
     var session: BackupSession
+    var hostPaths: HostPaths?
 
-    func save(
-        _ statuses: [VolumeStatus],
-        with capture: VolumeCapture
-    ) async throws -> [SavedVolume] {
+    func save(_ statuses: [VolumeStatus], with capture: VolumeCapture) async throws -> [VolumeID: SnapshotSummary] {
         let keeper = session.context.reconciler.volumes
+        let volumes: [VolumeID] = statuses.map(\.volume) + (hostPaths?.trees.keys.sorted() ?? [])
         var firstPasses: [SnapshotSummary] = []
-        for status in statuses {
-            firstPasses.append(try await saveLive(status.volume))
+        for volume in volumes {
+            firstPasses.append(try await saveLive(volume, titled: capture.title(of: volume)))
             try await keeper.checkUnmoved(statuses)
         }
         if try await capture.findChanges() {
-            session.step("Capturing the changes to volume \(task.volumes[0])")
-            try await keeper.complete(capture, of: statuses)
+            session.step("Capturing the changes to \(capture.title(of: volumes[0]))")
+            try await keeper.complete(capture, of: statuses, and: hostPaths?.captured)
         }
-        var saved: [SavedVolume] = []
-        for (status, first) in zip(statuses, firstPasses) {
+        var saved: [VolumeID: SnapshotSummary] = [:]
+        for (volume, first) in zip(volumes, firstPasses) {
             var summary = first
-            if await capture.changedVolumes.contains(status.volume) {
-                summary = try await saveChanges(to: status.volume, since: first, from: capture)
+            if await capture.changedVolumes.contains(volume) {
+                summary = try await saveChanges(to: volume, since: first, from: capture)
             }
             if let reason = summary.unreadable {
-                throw StellarError(.dataLoss, "cannot read all files of volume \(status.volume): \(reason)")
+                throw StellarError(.dataLoss, "cannot read all files of \(capture.title(of: volume)): \(reason)")
             }
-            try? first.snapshot.write(
-                toFile: parentFile(of: status.volume),
-                atomically: false,
-                encoding: .utf8
-            )
-            var volume = SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size)
-            volume.excluded = task.excluded[status.volume] ?? []
-            saved.append(volume)
+            try? first.snapshot.write(toFile: parentFile(of: volume), atomically: false, encoding: .utf8)
+            saved[volume] = summary
         }
         return saved
     }
@@ -52,13 +54,23 @@ struct VolumeSaver {
     /// Names the first pass of the volume's last successful backup. restic's own choice of a parent would not do: a second pass
     /// has other inode numbers, and the first pass of a failed backup may have half-written files that look current.
     private func parentFile(of volume: VolumeID) -> String {
-        "\(folders.home(volume))/backup-parent"
+        guard let hostPaths, hostPaths.trees[volume] != nil else { return "\(folders.home(volume))/backup-parent" }
+        return "\(hostPaths.parents)/\(volume)"
     }
 
-    private func saveLive(_ volume: VolumeID) async throws -> SnapshotSummary {
-        let progress = session.step("Backing up volume \(volume)")
+    private func saveLive(_ volume: VolumeID, titled title: String) async throws -> SnapshotSummary {
+        let progress = session.step("Backing up \(title)")
         func save(_ options: String...) async throws -> SnapshotSummary {
-            try await session.repository.save(
+            if let hostPaths, let tree = hostPaths.trees[volume] {
+                return try await hostPaths.repository.save(
+                    hostPath: tree.path,
+                    as: "/\(volume)/\(dataPath(of: volume))",
+                    tags: [task.tag],
+                    options: options + exclusions(of: volume),
+                    progress: progress
+                )
+            }
+            return try await session.repository.save(
                 directories: directories(of: volume, in: folders.home(volume)),
                 tags: [task.tag],
                 options: options + exclusions(of: volume),
@@ -92,7 +104,7 @@ struct VolumeSaver {
                     directories: directories(of: volume, in: tree.directory),
                     tags: [task.tag, "consistent"],
                     options: ["--parent", first.snapshot, "--ignore-inode", "--ignore-ctime"],
-                    progress: session.step("Backing up the changes to volume \(volume)")
+                    progress: session.step("Backing up the changes to \(capture.title(of: volume))")
                 )
                 written.withLock { $0 = summary.snapshot }
                 return summary
@@ -110,14 +122,21 @@ struct VolumeSaver {
     /// An excluded directory is saved empty, because apps expect it to exist with its owner and mode.
     private func exclusions(of volume: VolumeID) -> [String] {
         (task.excluded[volume] ?? []).map { path in
-            let isDirectory = VolumeFolders.isDirectory(path, below: folders.data(volume))
+            let isDirectory: Bool =
+                hostPaths?.trees[volume]?.isDirectory(path)
+                ?? VolumeFolders.isDirectory(path, below: folders.data(volume))
             let literal = path.replacing(/[*?\[\\]/) { "\\\($0.output)" }
             return "--exclude=/\(volume)/data/\(literal)" + (isDirectory ? "/*" : "")
         }
     }
 
+    /// A single file is saved inside `data`, so that it can be restored as a volume too.
+    private func dataPath(of volume: VolumeID) -> String {
+        hostPaths?.trees[volume]?.fileName.map { "data/\($0)" } ?? "data"
+    }
+
     private func directories(of volume: VolumeID, in home: String) -> [String: String] {
-        var directories = ["/\(volume)/data": "\(home)/data"]
+        var directories = ["/\(volume)/\(dataPath(of: volume))": "\(home)/\(dataPath(of: volume))"]
         if VolumeFolders.isDirectory("\(home)/seeds") { directories["/\(volume)/seeds"] = "\(home)/seeds" }
         return directories
     }

@@ -10,11 +10,19 @@ struct SavedHostPath: Sendable, Codable {
     var source: NodePath
     var snapshot: String
     var size: UInt64
+    /// The app that mounts it; nil if an admin has chosen the directory.
+    var app: String?
+    /// The site of its node.
+    var site: String?
+    /// If the path is a single file: its name in the snapshot's directory.
+    var file: String?
+    /// The id of the backup that has it, if a restore has taken it from an older one. It is never stored.
+    var backup: String?
 }
 
 extension NodePath {
     /// The name in the snapshot. It differs for each directory, because restic builds on the last snapshot with the same paths.
-    fileprivate var volume: VolumeID { VolumeID(app: "host-path", name: "p" + fingerprint(of: description)) }
+    var volume: VolumeID { VolumeID(app: "host-path", name: "p" + fingerprint(of: description)) }
 }
 
 /// Checks that a node can read those of the directories that are on it.
@@ -57,8 +65,7 @@ struct SaveHostPath: BackupTask {
 }
 
 extension BackupSession {
-    /// Restores a host path as a new volume that only admins can use. Stellar never writes to the host's directory, which has no
-    /// trash, and may be in use by programs that Stellar cannot stop.
+    /// Restores a host path as a new volume that only admins can use. The host's directory stays as it is.
     func restore(ofHostPath source: NodePath, _ request: BackupRestoreRequest) async throws -> AppRestore {
         guard let target = VolumeID(request.newName), !request.undo, !request.beforeDeploy, !request.discardCurrent
         else {

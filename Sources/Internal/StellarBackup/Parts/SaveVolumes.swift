@@ -31,10 +31,9 @@ package struct SaveVolumes: BackupTask {
     package var tag: String { BackupCatalog.tag(of: backup) }
 
     func run(in session: BackupSession) async throws -> [SavedVolume] {
-        guard Set(volumes.map(\.app)).count == 1, Set(volumes).count == volumes.count,
-            volumes.allSatisfy({ VolumeID("\($0)") == $0 }), backup.utf8.count <= Self.maximumIDLength,
-            !backup.contains(",")
-        else { throw StellarError(.invalidArgument, "specify a backup's id and distinct volumes of one app") }
+        guard let app = volumes.first?.app, isValid(for: app) else {
+            throw StellarError(.invalidArgument, "specify a backup's id and distinct volumes of one app")
+        }
         let keeper = session.context.reconciler.volumes
         let statuses = try await keeper.primaries(volumes, by: session.requester)
         let result: Result<[SavedVolume], any Error>
@@ -46,6 +45,21 @@ package struct SaveVolumes: BackupTask {
         // A move explains any other error.
         try await keeper.checkUnmoved(statuses)
         return try result.get()
+    }
+
+    func isValid(for app: String) -> Bool {
+        Set(volumes).count == volumes.count && volumes.allSatisfy { $0.app == app && VolumeID("\($0)") == $0 }
+            && backup.utf8.count <= Self.maximumIDLength && !backup.contains(",")
+    }
+
+    /// Describes the snapshots of the volumes for the manifest.
+    func saved(_ statuses: [VolumeStatus], as summaries: [VolumeID: SnapshotSummary]) -> [SavedVolume] {
+        statuses.compactMap { status in
+            guard let summary = summaries[status.volume] else { return nil }
+            var volume = SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size)
+            volume.excluded = excluded[status.volume] ?? []
+            return volume
+        }
     }
 
     private static let maximumIDLength = 64

@@ -98,10 +98,7 @@ struct ResticRepository: BackupRepository {
         options: [String] = [],
         progress: @escaping Progress
     ) async throws -> Summary {
-        let exclude = "--exclude="
-        let arguments = options.filter { !$0.hasPrefix(exclude) } + ["--"] + directories.keys.sorted()
-        let excluded = options.filter { $0.hasPrefix(exclude) }.map { String($0.dropFirst(exclude.count)) }
-        let command = ResticCommand(arguments: arguments, readable: directories, excluded: excluded, isBackground: true)
+        let command: ResticCommand = Self.command(saving: directories, options: options)
         return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
     }
 
@@ -112,9 +109,27 @@ struct ResticRepository: BackupRepository {
         tags: [String],
         progress: @escaping Progress
     ) async throws -> Summary {
-        var command = ResticCommand(arguments: ["--", name], readable: [name: path], isBackground: true)
+        try await save(hostPath: path, as: name, tags: tags, options: [], progress: progress)
+    }
+
+    /// Like ``save(hostDirectory:as:tags:progress:)``, but also for a single file, and with restic's options.
+    func save(
+        hostPath path: String,
+        as name: String,
+        tags: [String],
+        options: [String],
+        progress: @escaping Progress
+    ) async throws -> Summary {
+        var command: ResticCommand = Self.command(saving: [name: path], options: options)
         command.pinned = try await blocking { try StorageClient.PinnedDirectory(path, mountedAt: name) }
         return try await retryingStaleLocks { try await save(command, tags: tags, progress: progress) }
+    }
+
+    private static func command(saving directories: [String: String], options: [String]) -> ResticCommand {
+        let exclude = "--exclude="
+        let arguments = options.filter { !$0.hasPrefix(exclude) } + ["--"] + directories.keys.sorted()
+        let excluded = options.filter { $0.hasPrefix(exclude) }.map { String($0.dropFirst(exclude.count)) }
+        return ResticCommand(arguments: arguments, readable: directories, excluded: excluded, isBackground: true)
     }
 
     /// Backs up a stream as the file `name`. If `body` throws, so does this method, and no snapshot is made.

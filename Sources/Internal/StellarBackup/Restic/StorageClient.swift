@@ -29,11 +29,12 @@ struct StorageClient: Sendable {
 
         /// - Throws: If `path` leads through a symbolic link.
         init(_ path: String, mountedAt mount: String) throws {
-            let file = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-            guard file >= 0 else { throw Disk.failure("open", path) }
+            let file: Int32 = CStellar_open_handle(AT_FDCWD, path)
+            guard file >= 0 else { throw Disk.failure("open", path, -file) }
             defer { close(file) }
             var status = stat()
-            guard fstat(file, &status) == 0, Disk.linkTarget("/proc/self/fd/\(file)").pathParts == path.pathParts
+            guard fstat(file, &status) == 0, status.st_mode & S_IFMT != S_IFLNK,
+                Disk.linkTarget("/proc/self/fd/\(file)").pathParts == path.pathParts
             else {
                 throw StellarError(.failedPrecondition, "\(path) leads through a symbolic link; use the real path")
             }

@@ -16,7 +16,7 @@ extension AppRestore {
         let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
         summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
             .map { "\(plan.name).\($0)" }
-        summary.changes = await serviceChanges + secretChanges + placementChanges()
+        summary.changes = await serviceChanges + secretChanges + placementChanges() + hostMounts.changes
         summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
         summary.warnings += await newerData()
         if saved == nil {
@@ -118,18 +118,10 @@ extension AppRestore {
 
     /// The places where the restored version would find data that the backup does not have.
     var dataLeftAsItIs: [String] {
-        let upgraded = (plan.definition?.pinned.services ?? []).filter {
-            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
-        }
         let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
             plan.definition?.app.services(using: $0).isEmpty == false
         }
         return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" }
-            + hostPaths(of: upgraded)
-    }
-
-    private func hostPaths(of services: [Service]) -> [String] {
-        Set(services.flatMap(\.dataMounts).filter { !$0.isReadOnly }.map { "host path \($0.normalSource)" }).sorted()
     }
 
     private func describe(
@@ -211,6 +203,6 @@ extension AppRestore {
                 "\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead"
             )
         }
-        return lines + hostPaths(of: plan.definition?.app.services ?? []).map { "\($0) keeps its current data" }
+        return lines
     }
 }

@@ -48,6 +48,7 @@ struct AppRestore: Sendable {
     var purpose = Purpose.restore
     /// The plan for backing up what this replaces.
     var undo = UndoBackup.Plan.skip(gaps: [])
+    var hostMounts: HostMountRestore = HostMountRestore()
 
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
@@ -62,6 +63,7 @@ struct AppRestore: Sendable {
     /// Makes the checks that need no download.
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
+        try await planHostMounts()
         if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
         if current?.restore != nil, !isCopy,
@@ -178,6 +180,7 @@ struct AppRestore: Sendable {
             let roomy = Set(plan.parts.keys).subtracting(erasing)
             let previous = try await unchanged {
                 try await perform(.download, on: roomy)
+                try await performOnHostMounts(.download)
                 try await perform(.verify, on: erasing)
                 let previous = try await UndoBackup(before: self)
                 try await perform(.check, on: roomy)
@@ -217,6 +220,7 @@ struct AppRestore: Sendable {
             if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
             if let previous, current != nil { try await saveLastWrites(in: previous) }
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
+            try await performOnHostMounts(.fill)
             try await install()
             try await loadDumps(hold)
         } catch {
@@ -232,6 +236,7 @@ struct AppRestore: Sendable {
             throw isHeld ? unfinished(because: cause, advice: advice) : notWorking(because: cause, advice: advice)
         }
         if let wayBack { session.report(.with { $0.undoBackup = wayBack }) }
+        try reportHostMounts()
     }
 
     /// If this fails, going on is better than leaving the app stopped, as long as only the last writes depend on the trash.
@@ -355,6 +360,7 @@ struct AppRestore: Sendable {
         let task = RestoreData(app: plan.name, attempt: plan.attempt, action: .discard)
         try? await apps.withoutInterruption {
             for node in plan.parts.keys.sorted() { _ = try? await session.perform(task, on: node) }
+            try await performOnHostMounts(.discard)
         }
     }
 }

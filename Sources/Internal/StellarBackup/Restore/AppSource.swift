@@ -32,7 +32,7 @@ struct AppSource: Sendable {
         let volumes = manifest.volumes.filter { $0.status.volume.app == app }
         let dumps = manifest.dumps.filter { $0.replica.app == app }
         guard hasData else {
-            hasData = isDone || !volumes.isEmpty || !dumps.isEmpty
+            hasData = isDone || !volumes.isEmpty || !dumps.isEmpty || manifest.hostPaths.contains { $0.app == app }
             if hasData { base = (backup, manifest) }
             return
         }
@@ -40,6 +40,9 @@ struct AppSource: Sendable {
         for volume in volumes where missing.contains(volume.status.volume) {
             base.manifest.volumes.append(volume)
             warnings.append("volume \(volume.status.volume) comes from \(backup.title), because later ones lack it")
+        }
+        for path in base.manifest.takeHostMounts(of: app, from: manifest, id: backup.id) {
+            warnings.append("host path \(path) comes from \(backup.title), because later ones lack it")
         }
         let dumped = (base.manifest.dumps + base.manifest.spareDumps).map(\.replica)
         for dump in dumps where !dumped.contains(dump.replica) {

@@ -174,7 +174,7 @@ private struct ClusterRestore {
             source.warnings.forEach(session.warn)
             [source.loss, source.unfinishedDeploy].compactMap(\.self).forEach(session.warn)
         }
-        for path in backup.hostPaths.keys.map(\.description).sorted() {
+        for path in backup.hostPaths.keys.filter({ !sources.restore($0) }).map(\.description).sorted() {
             session.warn(
                 "host path \(path) is not restored. Afterwards, run \(Remedy("backups", "restore", path, "--as", "APP.VOLUME")) and "
                     + "\(Remedy("backups", "setup", "--remove-host-path", path))"
@@ -388,6 +388,8 @@ private struct ClusterRestore {
                 status.restored.insert(app)
                 try await store.update(.only, in: Tables.clusterRestore, to: status)
                 queue.succeeded()
+            } catch let error as MissingHostData {
+                lackingImages.append("\(app): \(error.message)")
             } catch let error as MissingImage {
                 lackingImages.append("\(app): \(error.message)")
             } catch {

@@ -28,6 +28,8 @@ struct RestorePlan: Sendable {
     }
     /// The replicas whose dumps are loaded into an existing database.
     private(set) var dumpsWithoutVolumes: [ContainerID] = []
+    /// The host paths that the restore creates if they are missing.
+    private var savedHostPaths: [String] = []
     /// The differences from the backup.
     var warnings: [String] = []
 
@@ -124,6 +126,11 @@ struct RestorePlan: Sendable {
         self[node].dumps.append(dump)
         for node in parts.keys { self[node].volumes.removeAll { emptied.contains($0.id) } }
         self[node].volumes += emptied.sorted().map { RestoreData.Volume(id: $0) }
+    }
+
+    mutating func leaveOutDump(of replica: ContainerID) {
+        dumpsWithoutVolumes.removeAll { $0 == replica }
+        for node in parts.keys { self[node].dumps.removeAll { $0.replica.moved(to: replica.app) == replica } }
     }
 
     /// Restarts the app as it is deployed now, and loads dumps into it.
@@ -234,6 +241,8 @@ struct RestorePlan: Sendable {
             return
         }
         var desired = copy(of: old, replacing: current)
+        if name == old.app.name { savedHostPaths = saved.hostPaths }
+        input.hostPaths.expect(savedHostPaths, toBeFilledFor: desired)
         let covered = Set(saved.volumes.map { $0.status.volume.moved(to: name) }).union(intact)
         let dumped = saved.dumps.map(\.replica.service)
         loaders = desired.keepOverrides(of: current, loading: dumped)
@@ -386,7 +395,9 @@ struct RestorePlan: Sendable {
         replicated.isGlobal = false
         for mount in replicated.dataMounts
         where !contents.isEmpty && contents.allSatisfy({ $0[mount.normalSource] == nil }) {
-            guard let index = service.mounts.firstIndex(of: mount) else { continue }
+            guard let index = service.mounts.firstIndex(of: mount),
+                !savedHostPaths.contains(where: mount.source.overlapsPath)
+            else { continue }
             // A read-only path is often a file, which a new directory cannot stand in for.
             if mount.isReadOnly { service.mounts.remove(at: index) } else { service.mounts[index].createsSource = true }
             warnings.append(

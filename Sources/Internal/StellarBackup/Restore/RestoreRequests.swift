@@ -26,6 +26,7 @@ extension BackupSession {
             restore = try await self.restore(try RestoreNames(request), request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
+        if request.beforeDeploy { try restore.checkHostMountsGoBack() }
         restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
         if !isDryRun, !request.noBackup, case .skip(let gaps) = restore.undo, let gap = gaps.first {
             throw StellarError(

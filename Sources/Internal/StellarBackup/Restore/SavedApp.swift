@@ -8,6 +8,8 @@ struct SavedApp: Sendable {
     var desired: DesiredApp?
     var volumes: [SavedVolume] = []
     var dumps: [SavedDump] = []
+    /// The host paths that a restore can fill.
+    var hostPaths: [String] = []
     /// The one-off services that had run to completion.
     var finished: Set<String> = []
     var files: [Table<NestedKey<String>, StoredFile>.Row] = []
@@ -51,6 +53,7 @@ extension SavedApp {
         }
         volumes = manifest.volumes.filter { $0.status.volume.app == app }
         dumps = (manifest.dumps + manifest.spareDumps).filter { $0.replica.app == app }
+        hostPaths = desired.map(manifest.savedHostMounts) ?? []
         finished =
             desired?.finishedServices {
                 entry(NestedKey($1, $0), in: Tables.replicas).flatMap(Tables.replicas.row)?.value

@@ -83,6 +83,7 @@ struct UndoBackup: Sendable {
         if let app = backup.scope, backup.beforeRestore == app, manifest.images.isEmpty {
             // A lost image may be the reason for the restore.
             manifest.images = await session.saveImages(of: manifest.state, only: app, backup: id).saved
+            await manifest.addHostMounts(of: app, backup: id, in: session)
         }
         for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) {
             do {

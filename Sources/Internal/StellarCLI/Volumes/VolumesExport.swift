@@ -13,8 +13,9 @@ struct VolumesExport: Verb {
         abstract: "Write a volume to stdout as a tar archive.",
         usage: "sctl [global options] volumes export <name> [--node <node>] [--replaced] > <file>",
         discussion: """
-            Files that change during the backup can be inconsistent. For a database, run 'sctl stop' first, or back \
-            up a standby copy with --node.
+            The archive has the files as they were at one instant, like a disk after a power cut. If the volume is in \
+            use, its node first makes a temporary copy, which can freeze a busy service for up to two seconds. Without \
+            room for that copy, the export fails if a file changes.
 
             EXAMPLES:
               sctl volumes export shop.data | gzip > data.tar.gz

@@ -210,6 +210,7 @@ extension DaemonParts {
             ),
             access: control.access,
             history: disk.history,
+            hostMounts: LocalHostMounts(volumes: runtime.volumes, dataDirectory: context.configuration.dataDirectory),
             logger: context.logger("backups")
         )
     }

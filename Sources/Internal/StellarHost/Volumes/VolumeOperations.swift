@@ -89,9 +89,12 @@ package struct VolumeOperations: Sendable {
         }
         // The volume may be marked as privileged on disk before the store shows it.
         try status.checkAccess(by: requester)
-        let digest = try await host.pack(id, replaced: request.replaced) { bytes in
+        let send: HostVolumes.ArchiveSink = { bytes in
             try await responses.send(.with { $0.data = Data(bytes.readableBytesView) })
         }
+        let digest: ContentDigest =
+            request.replaced
+            ? try await host.exportReplacedFiles(of: id, send) : try await host.export(status, keeper: keeper, send)
         try await responses.send(.with { $0.digest = "\(digest)" })
     }
 

@@ -24,7 +24,7 @@ struct FileCopier: Sendable {
 
     private let directory: String
     private let cancellation: CancellationFlag
-    private let hasReflinks: Bool
+    let hasReflinks: Bool
     private let reserve: (bytes: UInt64, inodes: UInt64)
 
     /// - Parameter directory: a scratch directory on the file system of the copies.
@@ -51,7 +51,7 @@ struct FileCopier: Sendable {
     /// - Returns: whether the copy is exact for as long as the source keeps its change time.
     func update(_ copy: InodeHandle, from source: InodeHandle, isFrozen: Bool) throws -> Bool {
         let size = source.status.st_size
-        let clones = hasReflinks && size >= Self.minimumCloneSize
+        let clones = hasReflinks && size >= Self.minimumCloneSize && source.status.st_dev == copy.status.st_dev
         let isExact = isFrozen || source.status.isSettled
         return try source.opened(O_RDONLY) { input in
             // A write through mmap(2) only sets the change time if the page is clean, and a reflink waits for dirty pages.

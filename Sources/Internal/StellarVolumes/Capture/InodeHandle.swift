@@ -1,9 +1,10 @@
 import CStellarLinux
 import Glibc
+import StellarCore
 import SystemPackage
 
 /// Refers to a file of any type in a hostile tree. It is reached one name at a time, and never through a link.
-final class InodeHandle {
+final class InodeHandle: Sendable {
     /// A file name with its terminating zero. It need not be UTF-8.
     typealias Name = [CChar]
 
@@ -63,14 +64,33 @@ final class InodeHandle {
         }
     }
 
+    /// Opens an entry of a directory; nil if there is none.
+    func child(_ name: UnsafePointer<CChar>) throws -> InodeHandle? {
+        do { return try InodeHandle(name, in: self) } catch Errno.noSuchFileOrDirectory { return nil }
+    }
+
+    /// Opens a relative path; nil if it cannot be reached without following a link.
+    func descendant(_ path: String) -> InodeHandle? {
+        var handle: InodeHandle = self
+        for name in path.pathParts {
+            guard name != "..", let next = try? InodeHandle(name, in: handle) else { return nil }
+            handle = next
+        }
+        return handle
+    }
+
+    /// The target of a symbolic link, without a terminating zero.
+    func linkTarget() throws -> [CChar] {
+        var target: [CChar] = Array(repeating: 0, count: Int(PATH_MAX))
+        let count: Int32 = try Errno.check(Int32(readlinkat(descriptor, "", &target, Int(PATH_MAX))))
+        return Array(target.prefix(Int(count)))
+    }
+
     /// Creates an entry with the type and size of `source`. A regular file is one large hole.
     func create(_ name: Name, like source: InodeHandle) throws -> InodeHandle {
         switch source.status.kind {
         case S_IFDIR: try Errno.check(mkdirat(descriptor, name, 0o700))
-        case S_IFLNK:
-            var target = Name(repeating: 0, count: Int(PATH_MAX) + 1)
-            try Errno.check(Int32(readlinkat(source.descriptor, "", &target, Int(PATH_MAX))))
-            try Errno.check(symlinkat(target, descriptor, name))
+        case S_IFLNK: try Errno.check(symlinkat(source.linkTarget() + [0], descriptor, name))
         default: try Errno.check(mknodat(descriptor, name, source.status.kind | 0o600, source.status.st_rdev))
         }
         let entry = try InodeHandle(name, in: self)
@@ -97,6 +117,9 @@ final class InodeHandle {
 
 extension stat {
     var kind: mode_t { st_mode & S_IFMT }
+
+    /// In bytes. The names of a file share its space.
+    var diskUsage: UInt64 { UInt64(clamping: st_blocks) &* 512 / UInt64(kind == S_IFDIR ? 1 : max(st_nlink, 1)) }
 
     /// A hash of the inode number and the change time, which no program can set. It is only valid within this process.
     func version(at pathHash: Int = 0) -> Int {

@@ -5,7 +5,7 @@ package import StellarCore
 import StellarSystem
 import SystemPackage
 
-/// Captures a group of volumes as they were at one instant, for a standby copy or a backup.
+/// Captures a group of volumes as they were at one instant, for a standby copy, a backup or an export.
 ///
 ///     baseline ─▶ first pass ─▶ converge ─▶ freeze ─▶ complete ─▶ thaw ─▶ second pass
 ///
@@ -13,6 +13,29 @@ import SystemPackage
 /// the files that have changed since the baseline are copies. The others are placeholders: holes with the right size and
 /// attributes, which both programs skip. The kernel reports if one is read after all, and the second pass then fails.
 package actor VolumeCapture {
+    /// The program that reads the capture.
+    package enum Purpose: Sendable {
+        case transfer
+        /// restic cannot be told which files to read, and the first pass may have stored a half-written file under its final
+        /// times. So each copy gets the next modification time, usually 1 ns later, for the second pass. Its original gets a
+        /// new change time, for the next backup.
+        case backup
+        /// tar has only one pass, so every file is copied.
+        case archive
+    }
+
+    /// A directory or file of the host to capture.
+    package struct HostPath: Sendable {
+        package var tree: HostTree
+        /// In bytes. A larger one is left out; see ``VolumeCapture/oversized``.
+        var sizeLimit: UInt64?
+
+        package init(_ tree: HostTree, sizeLimit: UInt64?) {
+            self.tree = tree
+            self.sizeLimit = sizeLimit
+        }
+    }
+
     /// The captured state of one volume.
     package struct Tree: Sendable {
         /// Contains `data`, and `seeds` if the volume has any.
@@ -28,6 +51,9 @@ package actor VolumeCapture {
     private static let roomCheckInterval = Duration.seconds(1)
 
     private let folders: VolumeFolders
+    private let hostPaths: [VolumeID: HostPath]
+    /// The host paths that are not captured, because they exceed their limits.
+    package private(set) var oversized: Set<VolumeID> = []
     private let token = VolumeFolders.localToken()
     private let cancellation = CancellationFlag()
     private var mirrors: [VolumeID: VolumeMirror] = [:]
@@ -38,25 +64,26 @@ package actor VolumeCapture {
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
     private nonisolated var directory: String { "\(folders.staging)/\(token)" }
 
-    private init(folders: VolumeFolders) {
+    private init(folders: VolumeFolders, hostPaths: [VolumeID: HostPath]) {
         self.folders = folders
+        self.hostPaths = hostPaths
     }
 
     /// Records the baseline, runs `body`, and deletes the local trees.
     ///
-    /// - Parameter isForBackup: restic cannot be told which files to read, and the first pass may have stored a half-written
-    ///   file under its final times. So each copy gets the next modification time, usually 1 ns later, for the second pass.
-    ///   Its original gets a new change time, for the next backup.
-    /// - Parameter excluded: the files to ignore, and the directories to treat as empty, by their paths in the volume.
+    /// - Parameters:
+    ///   - hostPaths: each is captured like a volume with its key as the id.
+    ///   - excluded: the files to ignore, and the directories to treat as empty, by their paths in the volume.
     package static func with<Result>(
         _ volumes: [VolumeID],
+        and hostPaths: [VolumeID: HostPath] = [:],
         in folders: VolumeFolders,
-        isForBackup: Bool = false,
+        purpose: Purpose = .transfer,
         excluding excluded: [VolumeID: [String]] = [:],
         _ body: (VolumeCapture) async throws -> Result
     ) async throws -> Result {
-        let capture = VolumeCapture(folders: folders)
-        try await capture.recordBaseline(of: volumes, isForBackup: isForBackup, excluding: excluded)
+        let capture = VolumeCapture(folders: folders, hostPaths: hostPaths)
+        try await capture.recordBaseline(of: volumes, for: purpose, excluding: excluded)
         let result: Swift.Result<Result, any Error>
         do { result = .success(try await body(capture)) } catch { result = .failure(error) }
         // The daemon also empties the staging area when it starts.
@@ -66,23 +93,37 @@ package actor VolumeCapture {
 
     private func recordBaseline(
         of volumes: [VolumeID],
-        isForBackup: Bool,
+        for purpose: Purpose,
         excluding excluded: [VolumeID: [String]]
     ) async throws {
         var wait = Duration.zero
-        for volume in volumes {
+        for volume in volumes + hostPaths.keys {
+            let host: HostPath? = hostPaths[volume]
             mirrors[volume] = VolumeMirror(
-                of: folders.home(volume),
+                of: host.map { .host($0.tree) } ?? .volume(home: folders.home(volume)),
                 in: "\(directory)/\(volume)",
-                isForBackup: isForBackup,
+                for: purpose,
                 excluding: excluded[volume] ?? [],
                 cancellation: cancellation
             )
-            wait = max(wait, try await withMirror(of: volume) { try $0.recordBaseline() })
+            do {
+                wait = max(wait, try await withMirror(of: volume) { try $0.recordBaseline(sizeLimit: host?.sizeLimit) })
+            } catch is VolumeMirror.TooLarge {
+                mirrors[volume] = nil
+                oversized.insert(volume)
+            }
         }
         // After these two steps, every write gives its file a new change time, even a write through mmap(2).
         try await Task.sleep(for: wait)
         try VolumeFolders.flush(folders.directory)
+        for (id, host) in hostPaths where mirrors[id] != nil { try VolumeFolders.flush(host.tree.directory.path) }
+    }
+
+    /// Whether the disk can take a copy of every file.
+    func hasRoomForAllFiles() -> Bool {
+        let size: UInt64 = mirrors.values.reduce(0) { $0 &+ $1.size }
+        guard let copier = try? preparedCopier() else { return false }
+        return (try? copier.checkRoom(for: copier.hasReflinks ? 0 : Int(clamping: size))) != nil
     }
 
     /// The volumes in which a change has been found so far.
@@ -117,10 +158,15 @@ package actor VolumeCapture {
     /// Makes the trees exact. Nothing may write to the volumes meanwhile.
     package func complete() async throws { try await update(isFrozen: true) }
 
-    private func update(isFrozen: Bool) async throws {
+    private func preparedCopier() throws -> FileCopier {
         try folders.create(".staging", token)
         let copier = try copier ?? FileCopier(directory: directory, cancellation: cancellation)
         self.copier = copier
+        return copier
+    }
+
+    private func update(isFrozen: Bool) async throws {
+        let copier: FileCopier = try preparedCopier()
         for volume in mirrors.keys {
             try await withMirror(of: volume) { try $0.update(with: copier, isFrozen: isFrozen) }
         }
@@ -139,7 +185,7 @@ package actor VolumeCapture {
         guard watcher >= 0 else {
             throw StellarError(
                 .failedPrecondition,
-                "capturing volume \(volume) needs fanotify(7): \(Errno(rawValue: -watcher))"
+                "capturing \(title(of: volume)) needs fanotify(7): \(Errno(rawValue: -watcher))"
             )
         }
         defer { close(watcher) }
@@ -155,7 +201,7 @@ package actor VolumeCapture {
         guard poll(&events, 1, 0) == 0 else {
             throw StellarError(
                 .aborted,
-                "a file of volume \(volume) was missed, because it could not be copied or its directory was renamed; try again"
+                "a file of \(title(of: volume)) was missed, because it could not be copied or its directory was renamed; try again"
             )
         }
         return result
@@ -167,10 +213,15 @@ package actor VolumeCapture {
         do { try copier?.checkRoom() } catch Errno.noSpace { throw noRoom(for: volume) }
     }
 
+    /// Names a volume or a host path in a message.
+    package nonisolated func title(of volume: VolumeID) -> String {
+        hostPaths[volume].map { "host path \($0.tree.path.withoutRemedies)" } ?? "volume \(volume)"
+    }
+
     private func noRoom(for volume: VolumeID) -> StellarError {
         StellarError(
             .resourceExhausted,
-            "\(folders.directory) has no room for a temporary copy of the changing files of volume \(volume). "
+            "\(folders.directory) has no room for a temporary copy of the changing files of \(title(of: volume)). "
                 + "Free some disk space. On XFS and btrfs, only the blocks that change need room"
                 + VolumeDisk(folders: folders).trashAdvice
         )
@@ -181,7 +232,7 @@ package actor VolumeCapture {
         _ body: (VolumeMirror) throws -> Result
     ) async throws -> Result {
         guard let mirror = mirrors[volume] else {
-            throw StellarError(.failedPrecondition, "volume \(volume) was not captured")
+            throw StellarError(.failedPrecondition, "\(title(of: volume)) was not captured")
         }
         do {
             return try await withTaskCancellationHandler {
@@ -191,8 +242,8 @@ package actor VolumeCapture {
             }
         } catch Errno.noSpace {
             throw noRoom(for: volume)
-        } catch  where !(error is CancellationError) {
-            throw StellarError(.failedPrecondition, "cannot capture volume \(volume): \(error)")
+        } catch  where !(error is CancellationError || error is VolumeMirror.TooLarge) {
+            throw StellarError(.failedPrecondition, "cannot capture \(title(of: volume)): \(error)")
         }
     }
 }

@@ -4,11 +4,21 @@ import StellarCore
 import StellarRuntime
 import SystemPackage
 
-/// Builds the tree of one volume for a ``VolumeCapture``. All methods block.
+/// Builds the tree of one volume or host path for a ``VolumeCapture``. All methods block.
 ///
 ///     tree/data, tree/seeds   every file of the volume, as a copy or as a placeholder
 ///     inodes/                 another name for each copy and each file with hard links, so that a rename copies nothing
 final class VolumeMirror {
+    enum Source {
+        /// The directory with a volume's `data` and `seeds`.
+        case volume(home: String)
+        /// Becomes `data`. A single file becomes its only entry.
+        case host(HostTree)
+    }
+
+    /// The files are larger than the limit that was given.
+    struct TooLarge: Error {}
+
     /// A position in the tree.
     private struct Place {
         /// See ``FileList/Entry/pathHash``.
@@ -21,9 +31,11 @@ final class VolumeMirror {
         /// Whether the first pass may have missed it, because it or a directory above it was renamed.
         var isMoved = false
 
+        static let data: Place = Place(hash: 0, depth: 1)
+
         /// Returns nil for the files beside `data` and `seeds`.
         func child(_ name: InodeHandle.Name) -> Place? {
-            if depth == 0, strcmp(name, "data") == 0 { return Place(hash: 0, depth: 1) }
+            if depth == 0, strcmp(name, "data") == 0 { return .data }
             if depth == 0, strcmp(name, "seeds") != 0 { return nil }
             let hash = name.dropLast().withUnsafeBytes { FileList.hash(self.hash, ArraySlice($0)) }
             return Place(hash: hash, depth: depth + 1, length: length + name.count, isMoved: isMoved)
@@ -39,13 +51,15 @@ final class VolumeMirror {
     }
 
     /// Each level takes stack space and three descriptors.
-    private static let maximumDepth = 300
+    static let maximumDepth = 300
     /// At about 128 bytes of memory for each.
     private static let maximumFiles = Sandbox.memoryLimit / 128
 
-    private let home: String
+    private let source: Source
+    /// The only entry of `data`, if the source is a single file.
+    private var onlyFile: InodeHandle.Name?
     private let directory: String
-    private let isForBackup: Bool
+    private let purpose: VolumeCapture.Purpose
     /// The path hashes of the files to ignore, and of the directories to treat as empty.
     private let excluded: Set<Int>
     private let cancellation: CancellationFlag
@@ -61,31 +75,40 @@ final class VolumeMirror {
     private var isFrozen = false
     /// Whether any walk has found a difference from the baseline.
     private(set) var hasChanged = false
-    /// The disk space that the volume used in the last round, in bytes.
+    /// The disk space that the volume used at the baseline or in the last round, in bytes.
     private(set) var size: UInt64 = 0
 
     var tree: String { "\(directory)/tree" }
 
     init(
-        of home: String,
+        of source: Source,
         in directory: String,
-        isForBackup: Bool,
+        for purpose: VolumeCapture.Purpose,
         excluding paths: [String],
         cancellation: CancellationFlag
     ) {
         excluded = Set(paths.map { FileList.hash(ofPath: ArraySlice($0.utf8)) })
-        self.home = home
+        self.source = source
+        if case .host(let host) = source { onlyFile = host.fileName.map { Array($0.utf8CString) } }
         self.directory = directory
-        self.isForBackup = isForBackup
+        self.purpose = purpose
         self.cancellation = cancellation
     }
 
     // MARK: Reading
 
     /// Returns the time until every file is settled.
-    func recordBaseline() throws -> Duration {
+    ///
+    /// - Throws: ``TooLarge`` if the files have more than `sizeLimit` bytes. Holes count, because restic reads them.
+    func recordBaseline(sizeLimit: UInt64? = nil) throws -> Duration {
         var wait = Duration.zero
-        try walk(InodeHandle(home)) { _, _, status, place in
+        var length: UInt64 = 0
+        try walkSource { status, place in
+            size &+= status.diskUsage
+            if let sizeLimit, status.kind == S_IFREG {
+                length += UInt64(clamping: status.st_size)
+                guard length <= sizeLimit else { throw TooLarge() }
+            }
             baseline.insert(status.version(at: place.hash))
             if !status.isSettled { wait = max(wait, status.timeResolution) }
         }
@@ -94,7 +117,7 @@ final class VolumeMirror {
 
     /// Updates ``hasChanged``.
     func findChanges() throws {
-        try walk(InodeHandle(home)) { _, _, status, place in
+        try walkSource { status, place in
             if !baseline.contains(status.version(at: place.hash)) { hasChanged = true }
         } missed: {
             hasChanged = true
@@ -104,7 +127,7 @@ final class VolumeMirror {
     /// The path hashes of the files above 1 MiB that have changed since the baseline, and have only one name.
     func busyFiles() throws -> Set<Int> {
         var busy: Set<Int> = []
-        try walk(InodeHandle(home)) { _, _, status, place in
+        try walkSource { status, place in
             guard status.kind == S_IFREG, status.st_nlink == 1, status.st_size > 1 << 20 else { return }
             if !baseline.contains(status.version(at: place.hash)) { busy.insert(place.hash) }
         }
@@ -126,6 +149,20 @@ final class VolumeMirror {
         return changed
     }
 
+    private func walkSource(visit: (stat, Place) throws -> Void, missed: () -> Void = {}) throws {
+        let (root, place): (InodeHandle, Place) = try openSource()
+        if place.depth > 0, onlyFile == nil { try visit(root.status, place) }
+        try walk(root, at: place, visit: { _, _, status, place in try visit(status, place) }, missed: missed)
+    }
+
+    /// Opens the top directory anew, for its current status.
+    private func openSource() throws -> (InodeHandle, Place) {
+        switch source {
+        case .volume(let home): (try InodeHandle(home), Place())
+        case .host(let host): (try InodeHandle(".", in: host.directory), Place.data)
+        }
+    }
+
     private func walk(
         _ parent: InodeHandle,
         at place: Place = Place(),
@@ -144,6 +181,7 @@ final class VolumeMirror {
 
     /// The place of a directory's entry; nil if it is not captured.
     private func included(_ name: InodeHandle.Name, status: stat, in parent: Place) -> Place? {
+        if let onlyFile, parent.depth > 0, name != onlyFile || status.kind != S_IFREG { return nil }
         guard !excluded.contains(parent.hash), let child = parent.child(name) else { return nil }
         return status.kind != S_IFDIR && excluded.contains(child.hash) ? nil : child
     }
@@ -168,13 +206,22 @@ final class VolumeMirror {
 
     /// Runs one round, which only reads what may have changed since the previous one. If `isFrozen`, the result is exact.
     func update(with copier: FileCopier, isFrozen: Bool) throws {
+        let (root, start): (InodeHandle, Place) = try openSource()
+        var place: Place = start
+        let top: String = place.depth == 0 ? tree : "\(tree)/data"
         if round == 0 {
-            for path in [directory, tree, "\(directory)/inodes"] { try Errno.check(mkdir(path, 0o700)) }
+            for path in Set([directory, tree, top, "\(directory)/inodes"]).sorted() {
+                try Errno.check(mkdir(path, 0o700))
+            }
+        }
+        if place.depth > 0, onlyFile == nil, !baseline.contains(root.status.version(at: place.hash)) {
+            place.isChanged = true
+            hasChanged = true
         }
         round += 1
         size = 0
         self.isFrozen = isFrozen
-        try update(InodeHandle(tree), from: InodeHandle(home), at: Place(), with: copier)
+        try update(InodeHandle(top), from: root, at: place, with: copier)
     }
 
     private func update(
@@ -191,7 +238,7 @@ final class VolumeMirror {
             try checkLimits(at: child)
             let isDirectory = status.kind == S_IFDIR
             let version = status.version(at: child.hash)
-            size &+= UInt64(clamping: status.st_blocks) &* 512 / UInt64(isDirectory ? 1 : max(status.st_nlink, 1))
+            size &+= status.diskUsage
             child.isChanged = child.isMoved || !baseline.contains(version)
             if child.isChanged { hasChanged = true }
             let known = entries[child.hash]
@@ -221,7 +268,9 @@ final class VolumeMirror {
                 }
                 try update(InodeHandle(name, in: target), from: file, at: child, with: copier)
             } else {
-                let isExact = try add(file, as: name, to: target, isChanged: child.isChanged, with: copier)
+                let isCopied: Bool = child.isChanged || purpose == .archive
+                let isExact = try add(file, as: name, to: target, isChanged: isCopied, with: copier)
+                if !isExact, purpose == .archive { hasChanged = true }
                 entries[child.hash] = Record(version: isExact ? version : nil, round: round)
             }
         }
@@ -269,8 +318,8 @@ final class VolumeMirror {
                 // The attempt has asked the holder of a lease to give it up.
                 isExact = false
             }
-            if isForBackup { modified = status.nextModificationTime }
-            if isForBackup, isFirstCopy { source.advanceChangeTime() }
+            if purpose == .backup { modified = status.nextModificationTime }
+            if purpose == .backup, isFirstCopy { source.advanceChangeTime() }
         }
         try file.copyAttributes(of: source, modified: modified)
         inodes[key] = Record(version: isExact ? status.version() : nil, round: round)

@@ -133,7 +133,10 @@ extension VolumeFolders: VolumeMounter {
     }
 
     private struct Specification: Decodable {
-        struct Mount: Decodable { var source: String? }
+        struct Mount: Decodable {
+            var source: String?
+            var options: [String]?
+        }
 
         var mounts: [Mount]
     }
@@ -143,5 +146,20 @@ extension VolumeFolders: VolumeMounter {
         let data = Data(container.specification.value)
         guard let read = try? JSONDecoder().decode(Specification.self, from: data) else { return [directory] }
         return read.mounts.compactMap(\.source)
+    }
+
+    /// The host paths outside the data directory that a container mounts with write access.
+    func writableSources(of container: ContainerInfo) -> [String] {
+        let read: Specification? = try? JSONDecoder().decode(
+            Specification.self,
+            from: Data(container.specification.value)
+        )
+        return (read?.mounts ?? []).compactMap { mount in
+            guard let source = mount.source, source.isAbsolutePath,
+                !source.isPath(atOrBelow: Disk.parent(of: directory)),
+                !StellarCore.Mount(source: source, destination: "", options: mount.options ?? []).isReadOnly
+            else { return nil }
+            return source
+        }
     }
 }

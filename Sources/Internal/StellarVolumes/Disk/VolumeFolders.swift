@@ -107,12 +107,7 @@ package struct VolumeFolders: Sendable {
 
     /// Whether a relative path in a tree that a container controls is a directory. It follows no links.
     package static func isDirectory(_ path: String, below root: String) -> Bool {
-        guard var handle = try? InodeHandle(root) else { return false }
-        for name in path.pathParts {
-            guard name != "..", let child = try? InodeHandle(name, in: handle) else { return false }
-            handle = child
-        }
-        return handle.status.kind == S_IFDIR
+        (try? InodeHandle(root))?.descendant(path)?.status.kind == S_IFDIR
     }
 
     /// Writes all changes to the file system of `path` to disk (syncfs(2)).
