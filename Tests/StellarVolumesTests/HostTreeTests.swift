@@ -47,14 +47,14 @@ struct HostTreeTests {
                 mkdir -p host outside download/data/sub download/data/inner; \(isOnAnotherDisk ? "mount -t tmpfs none host" : ":")
                 mkdir -p host/app/sub host/app/inner; echo newer > host/app/inner/row; ln -s ../../outside host/app/.stellar-partial
                 touch outside/kept; cd download/data; echo row > sub/row; ln sub/row twin; ln -s \(root)/outside link
-                echo older > inner/row; echo one > ../file; mknod null c 1 3; chown 7:8 . sub/row; chmod 750 .; chmod 604 sub/row
+                echo older > inner/row; echo one > ../file; touch later; mknod null c 1 3; chown 7:8 . sub/row; chmod 750 .; chmod 604 sub/row
                 """,
                 in: root
             )
             let results = Result {
                 [
                     try HostTree("\(root)/host/app", distrusting: [])
-                        .fill(from: "\(root)/download", at: "data", besides: ["inner"]),
+                        .fill(from: "\(root)/download", at: "data", besides: ["inner"], without: ["later"]),
                     try HostTree("\(root)/host/new/file", distrusting: []).fill(from: "\(root)/download", at: "file"),
                     try HostTree("\(root)/host/other", distrusting: []).fill(from: root, at: "host/app/link/kept"),
                 ]

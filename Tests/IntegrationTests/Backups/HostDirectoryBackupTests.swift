@@ -80,20 +80,20 @@ struct HostDirectoryBackupTests {
                   db:
                     image: \(image)
                     stop_grace_period: 1ms
-                    volumes: ["data:/data", "\(node.directory)/host:/host", "/usr:/usr:ro", "/usr/lib:/lib:ro"]
+                    volumes: ["data:/data", "\(cluster.directory)/host:/host", "/usr:/opt:ro", "/usr/lib:/lib:ro"]
                     x-stellar: {max_freeze: 30s, update: {min_healthy_time: 0s}}
                     command:
                       - sh
                       - -ec
                       - |
-                        [ -e /lib64 ] || ln -s usr/lib64 /lib64
+                        [ -e /lib64 ] || ln -s opt/lib64 /lib64
                         for db in /data/db /host/db; do
-                          /usr/bin/sqlite3 $$db 'create table t(id integer primary key, n, pad);
+                          /opt/bin/sqlite3 $$db 'create table t(id integer primary key, n, pad);
                             insert into t select value, 0, zeroblob(1000) from generate_series(1, 20000)'
                           while usleep 5000; do
                             echo 'pragma synchronous=off; begin; update t set n=n-1 where id=1;
                               update t set n=n+1 where id=20000; commit;'
-                          done | /usr/bin/sqlite3 $$db &
+                          done | /opt/bin/sqlite3 $$db &
                         done
                         while usleep 50000; do date +%s > /beat.new; mv /beat.new /beat; done
                 """
@@ -111,7 +111,7 @@ struct HostDirectoryBackupTests {
                   dd bs=512 count=1 iflag=fullblock status=none; first=$(beat); while [ $(beat) = $first ]; do :; done; cat
                 } | tar -xC b; sum b
                 sctl backups setup $PWD/backups --schedule '\(distantSchedule)' > /dev/null; sctl backups run > /dev/null
-                sctl backups restore \(node.name):$PWD/host --as bank.copy > /dev/null
+                sctl backups restore \(node.name):\(cluster.directory)/host --as bank.copy > /dev/null
                 sctl volumes export bank.copy | tar -xC c; sum c
                 """
             let result = try await node.asUser(script)
@@ -220,7 +220,7 @@ private struct Shop {
         let partial = try await node.run("backups", "run")
         #expect(partial.status == 11 && partial.errors.contains("--host-path \(node.name):\(root)/shop"), "\(partial)")
         let id = String(try #require(partial.errors.firstMatch(of: /backup (\w+) is partial/)).1)
-        try await expectValue(node.sctl("backups", "list", id)) { $0.contains(/partial +[0-9.]+ \w?B *\n/) }
+        try await expectValue(node.sctl("backups", "list", id)) { $0.contains(/partial +[0-9.]+ \w?B +copy *\n/) }
         try await expectValue(node.sctl("alerts", "list")) { $0.contains("\(root)/shop") }
 
         try await expectValue(deploy(image)) { $0.contains("Made backup") }

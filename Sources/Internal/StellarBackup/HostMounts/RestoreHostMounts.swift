@@ -124,13 +124,18 @@ struct RestoreHostMounts: BackupTask {
             let download: String = try await directory(of: saved.snapshot, access)
             let inside: String = saved.file ?? item.path.path(inside: saved.source.path)
             let isInFilledPath: Bool = items[..<index].contains { item.path.isPath(below: $0.path) }
+            // The copy of a subdirectory may be from a newer backup.
+            let later: [Item] = items.filter {
+                $0.path.isPath(below: item.path) && $0.saved?.snapshot != saved.snapshot
+            }
             access.session.step("Filling host path \(context.own):\(item.path.withoutRemedies)")
             let isFilled: Bool? = try await withTree(of: item, access) { tree in
                 guard try tree.hasData(besides: item.others) else {
                     return try tree.fill(
                         from: download,
                         at: "\(saved.source.volume)/data/\(inside)",
-                        besides: item.others
+                        besides: item.others,
+                        without: Set(later.map { $0.path.path(inside: item.path) })
                     )
                 }
                 guard !isInFilledPath else { return true }

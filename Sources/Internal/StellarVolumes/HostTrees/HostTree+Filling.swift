@@ -31,8 +31,14 @@ extension HostTree {
     /// - Parameters:
     ///   - subpath: the directory or file to use, relative to `download`.
     ///   - others: see ``hasData(besides:)``. Those that have data keep it.
+    ///   - later: the paths inside it that are filled afterwards, from downloads of their own.
     /// - Returns: false if the download lacks `subpath`.
-    package func fill(from download: String, at subpath: String, besides others: Set<String> = []) throws -> Bool {
+    package func fill(
+        from download: String,
+        at subpath: String,
+        besides others: Set<String> = [],
+        without later: Set<String> = []
+    ) throws -> Bool {
         // A rename works only within one mount, so both ends must be opened in the same namespace.
         let root: InodeHandle = try HostMounts.run { try InodeHandle(download) }
         guard let source = root.descendant(subpath), let sourceName = subpath.pathParts.last,
@@ -47,7 +53,7 @@ extension HostTree {
         let target: InodeHandle = try handle ?? above.makeDirectory(name, mode: 0o700)
         if try target.child(Self.ready) == nil {
             let kept: Set<String> = try others.filter { try target.descendant($0)?.hasFiles() == true }
-            try Self.prune(source, removing: kept)
+            try Self.prune(source, removing: kept.union(later))
             try target.removeTree(Array(Self.partial.utf8CString))
             if renameat(sourceParent.descriptor, sourceName, target.descriptor, Self.ready) != 0 {
                 guard errno == EXDEV else { throw Errno(rawValue: errno) }
