@@ -2417,7 +2417,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0\u{4}\u{b}split_data\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0\u{3}split_data\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2434,7 +2434,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 7: try { try decoder.decodeSingularStringField(value: &self.migrationRisk) }()
       case 8: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
-      case 20: try { try decoder.decodeRepeatedMessageField(value: &self.splitData) }()
+      case 10: try { try decoder.decodeRepeatedMessageField(value: &self.splitData) }()
       default: break
       }
     }
@@ -2469,7 +2469,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       try visitor.visitRepeatedMessageField(value: self.closedPorts, fieldNumber: 9)
     }
     if !self.splitData.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.splitData, fieldNumber: 20)
+      try visitor.visitRepeatedMessageField(value: self.splitData, fieldNumber: 10)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
