@@ -234,10 +234,16 @@ public nonisolated struct BackupEvent: @unchecked Sendable {
   /// Clears the value of `plan`. Subsequent reads from it will return its default value.
   public mutating func clearPlan() {_uniqueStorage()._plan = nil}
 
-  /// After a restore: the id of the backup that has the state before it.
+  /// After a restore: the id of the backup that has the state before it. Empty if that backup lacks a volume.
   public var undoBackup: String {
     get {_storage._undoBackup}
     set {_uniqueStorage()._undoBackup = newValue}
+  }
+
+  /// In the last event of RestoreCluster, one explanation for each app that waits for a node of its site.
+  public var awaitedSites: [String] {
+    get {_storage._awaitedSites}
+    set {_uniqueStorage()._awaitedSites = newValue}
   }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -751,7 +757,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{3}not_running\0\u{3}exposed_services\0\u{1}plan\0\u{3}undo_backup\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{3}not_running\0\u{3}exposed_services\0\u{1}plan\0\u{3}undo_backup\0\u{3}awaited_sites\0")
 
   fileprivate class _StorageClass {
     var _step: String = String()
@@ -764,6 +770,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     var _exposedServices: [String] = []
     var _plan: BackupRestoreSummary? = nil
     var _undoBackup: String = String()
+    var _awaitedSites: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -784,6 +791,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       _exposedServices = source._exposedServices
       _plan = source._plan
       _undoBackup = source._undoBackup
+      _awaitedSites = source._awaitedSites
     }
   }
 
@@ -812,6 +820,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 8: try { try decoder.decodeRepeatedStringField(value: &_storage._exposedServices) }()
         case 9: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._undoBackup) }()
+        case 11: try { try decoder.decodeRepeatedStringField(value: &_storage._awaitedSites) }()
         default: break
         }
       }
@@ -854,6 +863,9 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       if !_storage._undoBackup.isEmpty {
         try visitor.visitSingularStringField(value: _storage._undoBackup, fieldNumber: 10)
       }
+      if !_storage._awaitedSites.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._awaitedSites, fieldNumber: 11)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -873,6 +885,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         if _storage._exposedServices != rhs_storage._exposedServices {return false}
         if _storage._plan != rhs_storage._plan {return false}
         if _storage._undoBackup != rhs_storage._undoBackup {return false}
+        if _storage._awaitedSites != rhs_storage._awaitedSites {return false}
         return true
       }
       if !storagesAreEqual {return false}
