@@ -51,6 +51,20 @@ struct RetirementTests {
         #expect(record.applies(toSeries: 1, key: nil) && !record.applies(toSeries: successor, key: nil))
     }
 
+    @Test func onlyTheRecordOfACopyCanBeOverruled() {
+        let fork = Retirement(.fork(series: 1), sequence: 2, time: day(2))
+        let record = Retirement(.clusters(before: day(2)), sequence: 2, time: day(2))
+        func canOverrule(_ record: Retirement, in catalog: BackupCatalog) -> Bool {
+            catalog.canOverrule(record, as: "aa", now: day(9))
+        }
+        #expect(canOverrule(record, in: catalog([backup(1), backup(3, series: day(2))], fork, record)))
+        #expect(!canOverrule(record, in: catalog([backup(1)], record)))
+        #expect(!canOverrule(record, in: catalog([backup(1), backup(3, series: day(2), by: "bb")], fork, record)))
+        let removal = Retirement(.node(key: "aa"), sequence: 2, time: day(2))
+        let highest = Retirement(.clusters(before: 1 << 37 - 1), sequence: 2, time: day(2))
+        for other in [removal, highest] { #expect(!canOverrule(other, in: catalog([backup(1)], fork, other))) }
+    }
+
     @Test func aSecondRestoreReplacesTheFirstDespiteItsClock() {
         let catalog = catalog([backup(1)], Retirement(.clusters(before: day(9)), sequence: 2, time: day(9)))
         #expect(catalog.nextSeries(now: day(2)) > day(9))

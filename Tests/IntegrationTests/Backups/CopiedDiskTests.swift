@@ -56,6 +56,17 @@ struct CopiedDiskTests {
             try await clone.start()
             try await clone.refuses("stop", "shop", saying: "the server that it is a copy of")
             try await expectEqual(clone.read(), "old")
+
+            // The clone is declared the real server by mistake, and that is corrected.
+            for node in [clone, real] {
+                try await node.sctl("node", "uncordon", real.name, "--reinstate", "--yes")
+                try await node.sctl("backups", "run")
+            }
+            await clone.stop()
+            try await clone.start()
+            try await clone.refuses("stop", "shop", saying: "the server that it is a copy of")
+            try await expectEqual(ClusterRestoreTests().restore(location, on: spare, rehearsal: true), "")
+            try await expectEqual(spare.read(), "real")
         }
     }
 

@@ -16,6 +16,16 @@ extension BackupCatalog {
     /// Whether two machines have made backups of this series.
     func isForked(_ series: Int64) -> Bool { retirements.contains { $0.subject == .fork(series: series) } }
 
+    /// Whether a record comes from a copy of the node with this key, and not from a removal or a restored cluster.
+    func canOverrule(_ record: Retirement, as key: String?, now: Int64) -> Bool {
+        guard case .clusters(let successor) = record.subject,
+            backups.contains(where: { $0.author == key && isForked($0.series) }),
+            !backups.contains(where: { $0.series >= successor && $0.author != key })
+        else { return false }
+        // A forged record can leave no valid series above its own.
+        return Retirement(tag: Retirement(.clusters(before: nextSeries(now: now)), sequence: 0, time: now).tag) != nil
+    }
+
     /// Whether the backup may be of another machine than the one that asks.
     func isAmbiguous(_ backup: Backup) -> Bool { backup.isOfThisDisk != true && isForked(backup.series) }
 

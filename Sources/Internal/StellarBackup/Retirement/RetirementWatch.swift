@@ -19,6 +19,9 @@ package final class RetirementWatch: Sendable {
     static let storageLimit = Duration.seconds(120)
     static let tooSlow = StellarError(.deadlineExceeded, "the backup storage did not respond in time")
     private static let retryDelay = Duration.seconds(60)
+    /// How long a node that has taken the location back ignores new records, in seconds. They may be forged, and the admin
+    /// needs time for a rotation.
+    private static let reprieve: Int64 = 600
     private static let pollInterval = Duration.milliseconds(50)
 
     private let context: BackupContext
@@ -27,6 +30,8 @@ package final class RetirementWatch: Sendable {
     private let isReading = Atomic(false)
     /// Also kept here, because a node with a full disk cannot store it.
     private let found = Mutex<FoundRetirement?>(nil)
+    /// When the ``reprieve`` ends.
+    private let reprieveEnd: Mutex<Int64> = Mutex(0)
 
     init(context: BackupContext) {
         self.context = context
@@ -53,7 +58,10 @@ package final class RetirementWatch: Sendable {
         }?.record
     }
 
-    private var isReinstated: Bool { store.get(context.own, from: Tables.reinstatements) == settings?.location.url }
+    private var isReinstated: Bool {
+        store.get(context.own, from: Tables.reinstatements) == settings?.location.url
+            || now < reprieveEnd.withLock { $0 }
+    }
 
     /// Explains that this node was replaced or removed; nil if it was not.
     package var problem: String? {
@@ -97,10 +105,11 @@ package final class RetirementWatch: Sendable {
         }
     }
 
-    /// Makes this node and the nodes that it can reach accept changes again. It needs no storage, and later records at the same
-    /// location cannot undo it.
+    /// Declares this node the real one.
     ///
-    /// If this node was not retired, but its disk was copied or reverted, this makes it the real one instead.
+    /// Between two machines with copies of one disk, the later declaration wins, and retires the other machine. A node that was
+    /// removed, or replaced by a restored cluster, only accepts changes again, as do the nodes that it can reach. That needs no
+    /// storage, and later records at the same location cannot undo it.
     package func reinstate(_ node: String) async throws {
         guard node == context.own else {
             throw StellarError(
@@ -108,26 +117,51 @@ package final class RetirementWatch: Sendable {
                 "this command reached \(context.own); run it on the node to reinstate, or choose that node with --addr"
             )
         }
-        guard await refusesChanges(waiting: Self.changeLimit), let url = settings?.location.url else {
-            return try await endFork()
-        }
-        let nodes = Set(await context.cluster.nodes().availableIDs + [node]).sorted()
-        try await context.publish(nodes.map { Tables.reinstatements.put(url, at: $0) })
+        if let settings { try await reinstate(with: settings) }
         try await context.history?.forgetOthers()
     }
 
-    /// Begins a new series of backups, and retires the other machine, which still has the old one.
-    private func endFork() async throws {
-        if context.history?.hasForkInBackups == true, var settings, retirement == nil {
-            let session = try context.session(at: settings.location, for: .daemon)
-            let catalog = try await session.catalog()
-            settings.series = catalog.nextSeries(now: now)
-            // The record would otherwise retire this node too.
-            try await context.publish([Tables.backupSettings.put(settings, at: .only)])
-            let record = Retirement(.clusters(before: settings.series), sequence: catalog.nextSequence, time: now)
-            try await session.record([record])
+    private func reinstate(with settings: BackupSettings) async throws {
+        let session: BackupSession = try context.session(at: settings.location, for: .daemon)
+        // The other machine may have been declared the real one since the last check.
+        let stored: BackupCatalog? = try? await context.clock.withTimeout(Self.changeLimit, throwing: Self.tooSlow) {
+            try await self.read(session, settings: settings)
         }
-        try await context.history?.forgetOthers()
+        guard let retirement else {
+            guard context.history?.hasForkInBackups == true else { return }
+            let catalog: BackupCatalog = try await session.catalog()
+            return try await takeOver(catalog, from: catalog.nextSequence, in: session, settings: settings)
+        }
+        if let catalog = stored.map(context.view), catalog.canOverrule(retirement, as: context.ownKey, now: now) {
+            reprieveEnd.withLock { $0 = now + Self.reprieve }
+            return try await takeOver(catalog, from: retirement.sequence, in: session, settings: settings)
+        }
+        let nodes: [String] = Set(await context.cluster.nodes().availableIDs + [context.own]).sorted()
+        try await context.publish(nodes.map { Tables.reinstatements.put(settings.location.url, at: $0) })
+    }
+
+    /// Begins a new series of backups, and retires the other machine, which still has an older one.
+    ///
+    /// - Parameter sequence: the number from which the backups of older series no longer count.
+    private func takeOver(
+        _ catalog: BackupCatalog,
+        from sequence: Int64,
+        in session: BackupSession,
+        settings: BackupSettings
+    ) async throws {
+        var next: BackupSettings = settings
+        next.series = catalog.nextSeries(now: now)
+        // The record would otherwise retire this node too.
+        try await context.publish([
+            Tables.backupSettings.put(next, at: .only), Tables.reinstatements.delete(context.own),
+        ])
+        do {
+            try await session.record([Retirement(.clusters(before: next.series), sequence: sequence, time: now)])
+        } catch {
+            // With the old series, the command can be repeated.
+            try await context.publish([Tables.backupSettings.put(settings, at: .only)])
+            throw error
+        }
     }
 
     // MARK: The location
