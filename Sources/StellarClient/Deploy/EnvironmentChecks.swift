@@ -85,6 +85,12 @@ extension ComposeProject {
                     + "To deploy that site, leave out -p, and add --site \(site.name)"
             )
         }
+        // A restored copy of this project remembers the original's environment, but can become another one.
+        if let original = deployed.originalName, let base = document.compose?.baseName,
+            "\(original)-".hasPrefix("\(Name.app(forProject: base))-")
+        {
+            return
+        }
         let (old, new) = (remembered?.environment ?? .production, environment ?? .production)
         // An app of the same repository can become an environment or a site.
         guard
