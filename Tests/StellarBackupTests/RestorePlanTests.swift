@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 import StellarState
 import StellarStore
@@ -78,6 +79,29 @@ import Testing
         let ports = state.publicPorts(of: "shop", restoredOn: PortNode(Node(id: "new"), isPublic: true))
         #expect(ports.map(\.wasPrivate) == [publicNode != "a", wasPrivate])
         #expect(state.publicPorts(of: "shop", restoredOn: PortNode(Node(id: "new"), isPublic: false)).isEmpty)
+    }
+
+    @Test(arguments: [("new", 0), ("b", 1)]) func aGlobalServiceGetsItsVolume(node: String, number: Int) throws {
+        let global = try shop(
+            #""mode": "global", "volumes": [{"name": "data", "destination": "/data", "scope": "replica"}]"#
+        )
+        let plan = try restore(global, on: [Node(id: node)])
+        #expect(plan.definition?.assignment.entries.map(\.slot.replica) == [number])
+        #expect(plan.missing.isEmpty && plan.volumes.count == 2)
+        #expect(plan.warnings.contains { $0.hasPrefix("no replica uses the data of shop.s0.\(1 - number)") })
+    }
+
+    @Test func aSiteKeepsItsConstraintWhenItLosesItsNode() throws {
+        var desired = try shop(#""node": "a", "volumes": ["data:/data"]"#)
+        desired.release.app.labels[Site.appLabel] = "berlin"
+        let others = [Node(id: "a"), Node(id: "p", labels: [Site.nodeLabel: "paris"])]
+        #expect(throws: StellarError.self) { try restore(desired, on: others) }
+        for name in ["shop", "copy"] {
+            let plan = try restore(desired, as: name, on: others + [Node(id: "z", labels: [Site.nodeLabel: "berlin"])])
+            #expect(plan.definition?.app.originalName == (name == "copy" ? "shop" : nil))
+            #expect(Array(plan.parts.keys) == ["z"] && plan.definition?.assignment.entries.map(\.node) == ["z"])
+            #expect(plan.definition?.app.services[0].placementPreference?.labels == [Site.nodeLabel: "berlin"])
+        }
     }
 
     @Test func leavesTheGroupOnlyIfNoneOfItsNodesResponds() throws {

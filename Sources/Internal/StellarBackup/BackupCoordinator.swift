@@ -320,7 +320,7 @@ package final class BackupCoordinator: Sendable {
                     series: settings.series,
                     now: now,
                     retention: BackupRetention(counts: preferences.keep),
-                    needed: context.neededBackups
+                    needed: context.neededBackups.union(context.backupsOfAwaitedSites(in: catalog))
                 )
             }
         }

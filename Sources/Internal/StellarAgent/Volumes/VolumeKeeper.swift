@@ -144,13 +144,15 @@ package actor VolumeKeeper {
     }
 
     func unavailable(_ volume: VolumeID, _ local: LocalVolumes) async -> VolumeUnavailable {
+        let members: [NodeView] = await nodes.nodes()
         let report = VolumeReport(
             volume,
             catalog: local.catalog,
             holders: store.volumes(of: volume.app).filter { $0.node != node }
                 + local.statuses.values.map { NodeVolume(node: node, status: $0) },
-            available: await nodes.nodes().availableIDs,
-            store: store
+            available: members.availableIDs,
+            store: store,
+            site: cache.site(of: volume.app, among: members)
         )
         if let problem = report.problem(now: clock.unixSeconds) { return VolumeUnavailable(message: problem) }
         guard let home = report.primary?.node, home != node else {

@@ -23,20 +23,27 @@ struct DroppedSetting: Sendable {
     }
     static let hostNames = Self(name: "host names") { $0.endpoints.removeAll { $0.protocol == .http } }
     static let ports = Self(name: "published ports") { $0.ports = [] }
-    static let constraints = Self(name: "placement constraints") { service in
-        service.node = nil
-        service.placementPreference?.nodeIDs = []
-        service.placementPreference?.labels = [:]
+
+    /// - Parameter site: the site that the service stays at; nil if it has none.
+    static func constraints(keeping site: String?) -> Self {
+        Self(name: "placement constraints") { service in
+            service.node = nil
+            if site != nil, service.placementPreference == nil { service.placementPreference = PlacementPreference() }
+            service.placementPreference?.nodeIDs = []
+            service.placementPreference?.labels = site.map { [Site.nodeLabel: $0] } ?? [:]
+        }
     }
 
     /// The settings that can keep a service from fitting on fewer nodes, least important first.
-    static let limits = [
-        Self(name: "limit of replicas per node") { $0.placementPreference?.maxReplicasPerNode = nil },
-        constraints,
-        Self(name: "memory reservation") { $0.reservations.memory = nil },
-        Self(name: "additional replicas") { $0.replicas = min($0.replicas, 1) },
-        ports,
-    ]
+    static func limits(at site: String?) -> [Self] {
+        [
+            Self(name: "limit of replicas per node") { $0.placementPreference?.maxReplicasPerNode = nil },
+            constraints(keeping: site),
+            Self(name: "memory reservation") { $0.reservations.memory = nil },
+            Self(name: "additional replicas") { $0.replicas = min($0.replicas, 1) },
+            ports,
+        ]
+    }
 
     /// The settings with which a copy could take the original's traffic or change its data.
     static let shared = [

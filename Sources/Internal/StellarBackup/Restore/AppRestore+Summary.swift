@@ -88,7 +88,7 @@ extension AppRestore {
         let nodes = await apps.context.nodes()
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: nodes)
         return reports.filter { plan.volumes.contains($0.volume) }.flatMap { report in
-            report.others.filter { holder in
+            report.promotable.filter { holder in
                 let isRedundant = report.condition == .ready && holder.status.role == .copy
                 return !isRedundant && holder.status.updatedAt ?? .max > time
                     && nodes.availableIDs.contains(holder.node)
@@ -147,8 +147,7 @@ extension AppRestore {
 
     /// The app's new group, and the ports that become public.
     private func placementChanges() async -> [String] {
-        guard !removesApp, var after = plan.definition ?? current else { return [] }
-        for (node, part) in plan.parts { after = after.moving(part.volumes.map(\.id), to: node) }
+        guard !removesApp, let after = movedApp else { return [] }
         let groups = after.groupChanges(since: current, among: await apps.context.nodes()).map { "\($0)." }
         return await groups + apps.context.portNotes(moving: current, to: after)
     }

@@ -56,14 +56,22 @@ struct AppRestore: Sendable {
     var isCopy: Bool { kind == .appCopy || isVolumeCopy }
     /// Whether this returns to a time when the app was not deployed.
     var removesApp: Bool { current != nil && saved != nil && saved?.desired == nil }
+    /// The app once its replicas have followed the restored volumes.
+    var movedApp: DesiredApp? {
+        plan.parts.reduce(plan.definition ?? current) { $0?.moving($1.value.volumes.map(\.id), to: $1.key) }
+    }
 
     // MARK: Checks
 
     /// Makes the checks that need no download.
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
+        try plan.checkStaysAtSite()
         if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
+        if plan.definition == nil, let moved = movedApp, moved.assignment != current?.assignment {
+            try await apps.checkRestore(of: moved)
+        }
         if current?.restore != nil, !isCopy,
             let empty = Set(store.volumesAwaitingDumps(of: plan.name)).subtracting(plan.volumes).min()
         {
@@ -100,6 +108,10 @@ struct AppRestore: Sendable {
         }
         if let hold = latest?.restore, saved == nil, hold.source != source, purpose != .giveUp {
             throw StellarError(.failedPrecondition, hold.explanation)
+        }
+        // Anything but its own whole backup would start the site without some of its data.
+        if saved != nil, source != plan.name, let awaited = store.awaitedSite(of: plan.name) {
+            throw StellarError(.failedPrecondition, awaited.explanation)
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate(available: await apps.context.nodes().availableIDs) }
         guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
@@ -202,7 +214,7 @@ struct AppRestore: Sendable {
         hold.postponed = plan.loaders
         if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
-        let wayBack = purpose == .giveUp ? nil : hold.undoBackup
+        let wayBack = purpose == .giveUp || previous?.isWhole == false ? nil : hold.undoBackup
         let advice =
             wayBack.map {
                 ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--at", $0))"
@@ -230,6 +242,9 @@ struct AppRestore: Sendable {
         } catch {
             let cause = StellarError(of: error)
             throw isHeld ? unfinished(because: cause, advice: advice) : notWorking(because: cause, advice: advice)
+        }
+        if saved != nil, store.contains(plan.name, in: Tables.awaitedSites) {
+            try await write([Tables.awaitedSites.delete(plan.name)])
         }
         if let wayBack { session.report(.with { $0.undoBackup = wayBack }) }
     }

@@ -33,7 +33,8 @@ extension BackupContext {
 /// 2. The node adopts the old CA, and the client restarts the daemon. The node keeps its own gossip key.
 /// 3. The images and the apps are restored. A single server that has lost only its store keeps its CA and its volumes.
 /// 4. Once all data is back, the old cluster is recorded as replaced, and backups are turned on. An app that has its data but
-///    does not run, for example because its image is gone, does not hold this up.
+///    does not run, for example because its image is gone, does not hold this up. Neither does one that must wait for a node
+///    of its site.
 private struct ClusterRestore {
     /// How long an app that failed to start gets to recover, now that the apps it needs may be back.
     private static let startLimit = Duration.seconds(90)
@@ -81,8 +82,11 @@ private struct ClusterRestore {
         var sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
         if earlier == nil { status.keptVolumes = try await volumesToKeep(in: manifest.state) }
         for index in sources.indices { sources[index].leaveOut(status.keptVolumes) }
+        if earlier == nil { try await keepOwnSite(in: manifest.state) }
+        let awaited: [AwaitedSite] = await removeAwaitedSites(from: &sources)
         if earlier == nil || earlier?.backup != backup.id {
             announce(sources.filter { !status.restored.contains($0.app) }, from: backup, in: catalog)
+            awaited.map(\.explanation).forEach(session.warn)
         }
 
         let needsIdentity = status.cluster != nil && status.cluster != context.access?.identity.own.cluster
@@ -105,6 +109,7 @@ private struct ClusterRestore {
                 return .with { $0.needsRestart = true }
             }
         }
+        for site in awaited { try await store.update(site.app, in: Tables.awaitedSites, to: site) }
         let notRunning = try await restoreData(sources, images: manifest, status: &status)
         let settings = settings(after: catalog)
         if !request.rehearsal { try await recordReplacement(by: settings.series, from: sequence) }
@@ -119,6 +124,7 @@ private struct ClusterRestore {
         var event = BackupEvent()
         event.backup = backup.info
         event.notRunning = notRunning
+        event.awaitedSites = store.awaitedSites.map(\.explanation)
         return event
     }
 
@@ -165,6 +171,14 @@ private struct ClusterRestore {
             }
         }
         return apps.compactMap { sources[$0] }
+    }
+
+    /// Takes out the apps whose sites have no node in this cluster, and returns their records.
+    private func removeAwaitedSites(from sources: inout [AppSource]) async -> [AwaitedSite] {
+        let nodes: [NodeView] = await context.cluster.nodes()
+        let awaited: [AwaitedSite] = sources.filter { !isDeployed($0.app) }.compactMap { $0.awaitedSite(given: nodes) }
+        sources.removeAll { source in awaited.contains { $0.app == source.app } }
+        return awaited
     }
 
     private func announce(_ sources: [AppSource], from backup: BackupCatalog.Backup, in catalog: BackupCatalog) {
@@ -244,6 +258,16 @@ private struct ClusterRestore {
         }
         guard !request.rehearsal else { throw occupied("is a node of the original cluster") }
         return Set(volumes.filter { $0.role == .primary }.map(\.volume))
+    }
+
+    /// A server that has lost only its store is still at its site, although the label was in that store.
+    private func keepOwnSite(in state: ClusterState) async throws {
+        guard let cluster = state.cluster, context.access?.identity.own.cluster == cluster,
+            let site = state.assignedLabels(of: context.own)[Site.nodeLabel]
+        else { return }
+        var labels: LabelOverrides = store.get(context.own, from: Tables.nodeLabels) ?? LabelOverrides()
+        try labels.update(setting: [Site.nodeLabel: site], removing: [])
+        try await store.update(context.own, in: Tables.nodeLabels, to: labels)
     }
 
     /// Refuses to make a second cluster that would run the same jobs and write to the same backups.

@@ -20,11 +20,10 @@ extension ClusterState {
     /// The nodes at the time of the backup. It lacks the labels from their configuration files.
     private var portNodes: [PortNode] {
         let groups = rows(in: Tables.nodeGroups)
-        let overrides = rows(in: Tables.nodeLabels)
         return rows(in: Tables.nodeAddresses).map { row in
             let group = groups.first { $0.key == row.key }?.value
             var view = NodeView.unknown(row.key)
-            view.labels = overrides.first { $0.key == row.key }?.value.applied(to: [:]) ?? [:]
+            view.labels = assignedLabels(of: row.key)
             if view.labels[NodeGroups.label] == nil { view.labels[NodeGroups.label] = group?.name }
             return PortNode(view, addresses: row.value)
         }

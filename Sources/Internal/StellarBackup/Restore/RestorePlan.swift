@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 import StellarOrchestrator
 import StellarState
@@ -10,6 +11,10 @@ struct RestorePlan: Sendable {
     let attempt: UInt64
     private var input: PlacementInput
     private let policy: PrivilegePolicy
+    /// The site that the data belongs to; nil if it may go to any node.
+    private var site: String?
+    /// The responding nodes that are not at ``site``, and that ``input`` therefore lacks.
+    private var outsiders: Set<String> = []
     /// The app's state after the restore; nil if only volumes are restored.
     private(set) var definition: DesiredApp?
     /// The overrides of the services that ``definition`` runs only so that a dump can load.
@@ -62,10 +67,50 @@ struct RestorePlan: Sendable {
         set { parts[node] = newValue }
     }
 
+    // MARK: Sites
+
+    /// Limits the plan to the nodes of a site. Throws if none of them responds, or if the data belongs to another site.
+    mutating func confine(to newSite: String?) throws {
+        guard let newSite, newSite != site else { return }
+        if let site {
+            throw StellarError(
+                .failedPrecondition,
+                "nothing was changed, because the data belongs to the site \(site), and \(name) to the site \(newSite). "
+                    + "Restore it under a name that belongs to no other site"
+            )
+        }
+        let others: Set<String> = Set(
+            (input.nodes + input.unavailable).filter { $0.labels[Site.nodeLabel] != newSite }.map(\.id)
+        )
+        (site, outsiders) = (newSite, others)
+        input.nodes.removeAll { others.contains($0.id) }
+        input.unavailable.removeAll { others.contains($0.id) }
+        input.hostPaths.contents = input.hostPaths.contents.filter { !others.contains($0.key) }
+        guard input.nodes.isEmpty, input.unavailable.isEmpty else { return }
+        throw StellarError(
+            .failedPrecondition,
+            "nothing was changed, because this data belongs to the site \(newSite), and no node of that site is available. "
+                + "Wait for the site (see: \(Remedy("node", "list"))). To replace a lost node, add another one, and label "
+                + "it: \(Site.commandToJoin(newSite))"
+        )
+    }
+
+    /// Throws if the plan has followed a volume to a node outside its site.
+    func checkStaysAtSite() throws {
+        let used: Set<String> = outsiders.intersection(parts.keys + (definition?.assignment.entries.map(\.node) ?? []))
+        guard let site, let (volume, node) = input.homes.filter({ used.contains($0.value) }).min(by: <) else { return }
+        throw StellarError(
+            .failedPrecondition,
+            "nothing was changed, because volume \(volume) is on \(node), and this data belongs to the site \(site). Move "
+                + "the volume there first: \(Remedy("volumes", "move", volume, "--to", input.nodes.first?.id ?? "NODE"))"
+        )
+    }
+
     // MARK: Data
 
     /// Restores a volume on the node of the replicas and volumes that it is tied to.
     mutating func add(_ saved: SavedVolume, as id: VolumeID, in desired: DesiredApp?) throws {
+        try confine(to: desired?.app.homeSite)
         let app = desired?.app ?? App(name: name)
         let users = app.services(using: id)
         let replica = id.replica ?? ContainerID(app: name, service: users.first?.name ?? "", replica: 0)
@@ -234,6 +279,7 @@ struct RestorePlan: Sendable {
             return
         }
         var desired = copy(of: old, replacing: current)
+        if name != old.app.name { desired.release.app.originalName = old.app.name }
         let covered = Set(saved.volumes.map { $0.status.volume.moved(to: name) }).union(intact)
         let dumped = saved.dumps.map(\.replica.service)
         loaders = desired.keepOverrides(of: current, loading: dumped)
@@ -254,7 +300,7 @@ struct RestorePlan: Sendable {
                 skipFinished(service.name, in: &desired)
             }
         }
-        try place(&desired)
+        try place(&desired, withDataOf: saved)
         if old.isAdminOnly(under: policy), !desired.isAdminOnly(under: policy) {
             warnings.append("\(name) no longer needs the admin role, so the deploy role can read its secrets and data")
         }
@@ -318,7 +364,21 @@ struct RestorePlan: Sendable {
 
     // MARK: Placement
 
+    /// Places a whole app, so that each node's replica of a global service gets saved data if there is any left.
+    private mutating func place(_ desired: inout DesiredApp, withDataOf saved: SavedApp) throws {
+        let previous: Assignment = desired.assignment
+        let owners: [ContainerID] = saved.volumes.compactMap(\.status.volume.replica) + saved.dumps.map(\.replica)
+        let replicas: Set<ContainerID> = Set(owners.map { $0.moved(to: name) })
+        try place(&desired)
+        desired.inheritGlobalReplicas(of: previous, saved: replicas, offline: input.offline)
+        for replica in replicas.sorted()
+        where desired.app.service(named: replica.service)?.isGlobal == true && desired.assignment[replica] == nil {
+            warnings.append("no replica uses the data of \(replica), because its service runs only once on each node")
+        }
+    }
+
     private mutating func place(_ desired: inout DesiredApp) throws {
+        try confine(to: desired.app.homeSite)
         let nodes = input.nodes + input.unavailable
         input = desired.withPlatforms(input)
         // The data must be restored even if the new servers have another CPU.
@@ -332,7 +392,11 @@ struct RestorePlan: Sendable {
         for (index, service) in desired.app.services.enumerated() {
             let compatible = nodes.filter { input.canRun(imagesOf: [service], on: $0) }
             if Placement.candidates(for: service, among: compatible).isEmpty {
-                drop([.constraints], from: &desired.app.services[index], because: "no available node matches them")
+                drop(
+                    [.constraints(keeping: site)],
+                    from: &desired.app.services[index],
+                    because: "no available node matches them"
+                )
             }
             if let copies = service.standby?.copies, copies >= nodes.count {
                 warnings.append(
@@ -366,8 +430,9 @@ struct RestorePlan: Sendable {
 
     /// The least important settings without which a service can be placed.
     private func obstacles(toServiceAt index: Int, of desired: DesiredApp) -> [DroppedSetting] {
-        for subset in 0..<1 << DroppedSetting.limits.count {
-            let settings = DroppedSetting.limits.enumerated().filter { subset >> $0.offset & 1 == 1 }.map(\.element)
+        let limits: [DroppedSetting] = DroppedSetting.limits(at: site)
+        for subset in 0..<1 << limits.count {
+            let settings = limits.enumerated().filter { subset >> $0.offset & 1 == 1 }.map(\.element)
             var app = desired.app
             for setting in settings { setting.remove(&app.services[index]) }
             do {

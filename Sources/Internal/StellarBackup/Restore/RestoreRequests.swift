@@ -26,12 +26,12 @@ extension BackupSession {
             restore = try await self.restore(try RestoreNames(request), request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
-        restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
-        if !isDryRun, !request.noBackup, case .skip(let gaps) = restore.undo, let gap = gaps.first {
-            throw StellarError(
-                .failedPrecondition,
-                "nothing was changed, because no backup can be made of \(gap). To restore anyway, add --no-backup"
-            )
+        let (undo, unsaved): (UndoBackup.Plan, String?) = await restore.planUndoBackup(obstacle: await obstacle)
+        restore.undo = undo
+        if let unsaved, !request.noBackup {
+            let problem: String = "no backup can be made of \(unsaved). To restore anyway, add --no-backup"
+            guard isDryRun else { throw StellarError(.failedPrecondition, "nothing was changed, because \(problem)") }
+            restore.plan.warnings.append(problem)
         }
         var event = BackupEvent()
         event.plan = await restore.summary()
@@ -92,7 +92,8 @@ extension BackupSession {
         planned: ChosenBackup?
     ) async throws -> AppRestore {
         let current = await context.apps.commands.latest(names.target?.app ?? names.name)
-        let selection = request.undo ? try undoBackup(of: current, named: names.app, planned: request.at) : request.at
+        let selection =
+            request.undo ? try await undoBackup(of: current, named: names.app, planned: request.at) : request.at
         guard let at = request.beforeDeploy ? current?.deployBackup : selection else {
             throw StellarError(
                 .notFound,
@@ -105,9 +106,12 @@ extension BackupSession {
         let chosen =
             if let planned {
                 planned
+            } else if names.volume == nil, let awaited = try await awaitedBackup(of: names.app, at: at) {
+                awaited
             } else {
                 try await chooseBackup(for: names, at: at, isDeployed: current != nil, followingRenamesIn: app)
             }
+        if request.undo { try await checkUndoIsWhole(chosen, of: names.app) }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
         if let subject = backup.beforeRestore, VolumeID(subject) != nil,
@@ -190,12 +194,13 @@ extension BackupSession {
     /// The id of the backup that undoes an app's last restore.
     ///
     /// - Parameter planned: the id that the user has confirmed, or empty.
-    private func undoBackup(of current: DesiredApp?, named app: String, planned: String) throws -> String {
+    private func undoBackup(of current: DesiredApp?, named app: String, planned: String) async throws -> String {
         let hold = current?.restore.flatMap { $0.isUndo ? nil : $0 }
         guard let id = hold == nil ? current?.undoBackup : hold?.undoBackup else {
+            let diverged: String = await adviceOnDivergedData(of: app).map { "\($0). " }.joined()
             throw StellarError(
                 .notFound,
-                "\(app) has no restore to undo, or no backup was made before it. To go back to a backup: "
+                "\(app) has no restore to undo, or no backup was made before it. \(diverged)To go back to a backup: "
                     + "\(Remedy("backups", "restore", app, "--at", "ID")) (see: \(Remedy("backups", "list", app)))"
                     + (current?.restore == nil ? "" : ". To give up, and remove the app: \(Remedy("rm", app))")
             )
@@ -296,7 +301,7 @@ extension BackupSession {
         let intact = reports.filter {
             isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
         }
-        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input, policy: context.policy)
+        var plan = try await newPlan(for: name, from: app, in: manifest, input: input)
         try plan.add(
             saved,
             replacing: current,
@@ -315,15 +320,16 @@ extension BackupSession {
         from manifest: BackupManifest,
         current: DesiredApp?
     ) async throws -> AppRestore {
-        let advice = "restore the whole app: \(Remedy("backups", "restore", volume.app))"
+        let whole: [String] = ["backups", "restore", volume.app] + (target == volume ? [] : ["--as", "NAME"])
+        let advice = "restore the whole app: \(Remedy(arguments: whole))"
         let input = try await context.placementInput(restoring: current?.app ?? App(name: target.app))
+        var plan = try await newPlan(for: target.app, from: volume.app, in: manifest, input: input)
         if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
             throw StellarError(
                 .failedPrecondition,
                 "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
             )
         }
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
         let saved = manifest.formerID(of: volume, in: current?.app) ?? volume
         if saved != volume { plan.warnings.append("volume \(volume) was named \(saved) at the time of this backup") }
         let files = manifest.volumes.first { $0.status.volume == saved }
@@ -337,7 +343,6 @@ extension BackupSession {
             throw StellarError(
                 .failedPrecondition,
                 "the backup has volume \(volume) as a dump, which only its own service can load; \(advice)"
-                    + (target == volume ? "" : " --as NAME")
             )
         }
         var restore = AppRestore(
@@ -359,7 +364,7 @@ extension BackupSession {
         current: DesiredApp?
     ) async throws -> AppRestore {
         let input = try await context.placementInput(restoring: current?.app ?? App(name: app))
-        var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input, policy: context.policy)
+        var plan = try await newPlan(for: app, from: app, in: manifest, input: input)
         if let current, current.restore?.settings != nil { try keepSettings(of: current, in: &plan, loading: []) }
         for volume in manifest.volumes where volume.status.volume.app == app {
             try plan.add(volume, as: volume.status.volume, in: current)

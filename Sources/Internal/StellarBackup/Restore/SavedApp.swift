@@ -46,7 +46,7 @@ extension SavedApp {
         guard desired?.restore == nil else {
             throw StellarError(
                 .failedPrecondition,
-                "this backup was made during a restore of \(app); choose an earlier one with --at"
+                "this backup was made during a restore of \(app); choose an earlier one (see: \(Remedy("backups", "list")))"
             )
         }
         volumes = manifest.volumes.filter { $0.status.volume.app == app }

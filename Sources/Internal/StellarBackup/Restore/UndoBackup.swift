@@ -36,6 +36,12 @@ struct UndoBackup: Sendable {
     /// Whether it has some state of each volume. A busy one may have to wait for the app to stop.
     var hasAllVolumes: Bool { Set(manifest.volumes.map(\.status.volume)).isSuperset(of: plan.volumes.values.joined()) }
 
+    /// Whether it has everything that the restore replaces, so that it can undo the restore.
+    var isWhole: Bool { backup.missing.isEmpty }
+
+    /// The start of a volume's entry in a backup's `missing`. Stored backups have it, so it must not change.
+    static func gap(of volume: VolumeID) -> String { "volume \(volume), " }
+
     /// Makes the backup; nil if the restore's plan has none.
     init?(before restore: AppRestore) async throws {
         guard case .save(let contents) = restore.undo else { return nil }
@@ -127,17 +133,21 @@ extension AppRestore {
     /// Decides what to back up first.
     ///
     /// - Parameter obstacle: why no backup can be made; nil if one can.
-    func planUndoBackup(obstacle: String?) async -> UndoBackup.Plan {
-        guard case .inPlace = kind, purpose != .giveUp else { return .skip(gaps: []) }
+    /// - Returns: Also the first thing that the restore would overwrite without a backup, which needs the user's consent.
+    func planUndoBackup(obstacle: String?) async -> (plan: UndoBackup.Plan, unsaved: String?) {
+        guard case .inPlace = kind, purpose != .giveUp, !finishesClusterRestore else { return (.skip(gaps: []), nil) }
         var undo = UndoBackup.Contents()
+        var overwritten: [String] = []
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: await apps.context.nodes())
         for report in reports where plan.volumes.contains(report.volume) && report.claims.contains(where: \.hasData) {
             let node = report.primary?.node ?? ""
             switch report.condition {
             case .ready: undo.volumes[node, default: []].append(report.volume)
             case .missing, .deleted: break
-            case .conflict: undo.gaps.append("volume \(report.volume), which has no single primary")
-            case .unreachable: undo.gaps.append("volume \(report.volume), because \(node) is unreachable")
+            case .conflict where report.holders.isEmpty: break
+            case .conflict: overwritten.append(UndoBackup.gap(of: report.volume) + "which has no single primary")
+            // That node keeps its data, as diverged.
+            case .unreachable: undo.gaps.append(UndoBackup.gap(of: report.volume) + "because \(node) is unreachable")
             }
         }
         let hold = current?.restore
@@ -149,14 +159,26 @@ extension AppRestore {
             {
                 undo.dumps[replica] = node
             } else {
-                undo.gaps.append("the database that the dump of \(replica) overwrites, because it is not running")
+                overwritten.append("the database that the dump of \(replica) overwrites, because it is not running")
             }
         }
+        undo.gaps += overwritten
+        // The first attempt has been allowed to go without a backup.
+        let isRepeated: Bool = hold?.source == source && hold?.undoBackup == nil
+        let unsaved: String? = isRepeated ? nil : overwritten.first
         let hasSettings = saved != nil && (current != nil || !apps.secrets.secrets(of: plan.name).versions.isEmpty)
-        guard hasSettings || !undo.volumes.isEmpty || !undo.dumps.isEmpty else { return .skip(gaps: undo.gaps) }
+        guard hasSettings || !undo.volumes.isEmpty || !undo.dumps.isEmpty else {
+            return (.skip(gaps: undo.gaps), unsaved)
+        }
         undo.excluded = BackupPlan.exclusions(in: undo.volumes.values.joined(), of: current?.app)
         let unfinished = hold != nil && hold?.undoBackup == nil ? "an unfinished restore began without a backup" : nil
-        guard let reason = obstacle ?? unfinished else { return .save(undo) }
-        return .skip(gaps: ["the current state of \(saved == nil ? subject : plan.name), because \(reason)"])
+        guard let reason = obstacle ?? unfinished else { return (.save(undo), unsaved) }
+        let gap: String = "the current state of \(saved == nil ? subject : plan.name), because \(reason)"
+        return (.skip(gaps: [gap]), isRepeated ? nil : gap)
+    }
+
+    /// Whether this brings back an app that has waited for its site, and has no state in this cluster yet.
+    private var finishesClusterRestore: Bool {
+        current == nil && store.awaitedSite(of: plan.name) != nil && !plan.volumes.contains(where: catalog.exists)
     }
 }

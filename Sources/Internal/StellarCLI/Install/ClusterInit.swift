@@ -24,7 +24,8 @@ struct ClusterInit: Verb {
             With --restore, the server gets the apps, data, certificates and logins of a lost cluster from its \
             backups. If the restore is interrupted, run the same command again to continue. Once all data is back, \
             the server becomes your current context, and old servers that start again refuse changes. A single server \
-            whose store is damaged can restore itself, and keeps its volumes.
+            whose store is damaged can restore itself, and keeps its volumes. The app of a site waits for a node of that \
+            site, and the command then exits with 10.
 
             EXAMPLES:
               sctl cluster init root@203.0.113.7
@@ -136,16 +137,20 @@ struct ClusterInit: Verb {
         if !rehearsal { try SavedContext.use(context) }
         try? installer.noteProblems()
         let notes = nextSteps(address: installer.address) + [Self.destination(restored: context)]
-        guard result.notRunning.isEmpty else {
-            throw Failure(
-                result.notRunning,
-                status: .notRunning,
-                notes: ["The rest of the cluster is restored."] + notes
-            )
-        }
+        try Self.check(result, notes: notes)
         let outcome = "Restored backup \(result.backup.id) on \(installer.name) (context \(context))."
         report(installer.name, "restored", outcome.singleLine)
         for note in notes { console.note(note.singleLine) }
+    }
+
+    /// Throws if a finished restore has left apps that do not run, or that wait for their sites.
+    static func check(_ result: BackupEvent, notes: [String]) throws {
+        guard let problems = (result.notRunning + result.awaitedSites).nonEmpty else { return }
+        throw Failure(
+            problems,
+            status: result.notRunning.isEmpty ? .waitingForNode : .notRunning,
+            notes: ["The rest of the cluster is restored."] + notes
+        )
     }
 
     /// Says which cluster a command without options reaches. It follows the order of `StellarEndpoint.standard()`.

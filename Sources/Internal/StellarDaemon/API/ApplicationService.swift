@@ -83,6 +83,7 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.delete) {
                 (request: ApplicationDeleteRequest, writer, call) in
                 try await respond(writer, to: call, removing: request.name) {
+                    if try await apps.giveUpAwaitedSite(of: request.name, by: $0) { return }
                     try await apps.commands.run(.delete(request.name), by: $0, $1)
                 }
             },

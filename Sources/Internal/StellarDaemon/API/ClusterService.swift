@@ -64,6 +64,7 @@ struct ClusterService: Sendable {
                         AppHistory(of: $0.key, in: cache.store).lossWarnings(for: $0.value)
                     }.sorted()
                     response.problems += cache.current.apps.values.compactMap { $0.restore?.explanation }.sorted()
+                    response.problems += cluster.store.awaitedSites.map(\.explanation)
                     if cluster.store.isRehearsal {
                         response.backups = "This cluster is a rehearsal, and makes no backups."
                     }

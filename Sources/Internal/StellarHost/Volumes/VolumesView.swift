@@ -25,12 +25,20 @@ package struct VolumesView: Sendable {
         let catalog = cache.volumeCatalog(of: desired.app.name)
         let holders = Dictionary(grouping: cache.store.volumes(of: desired.app.name), by: \.id)
         let available = nodes.availableIDs
+        let site: SiteNodes? = cache.site(of: desired.app.name, among: nodes)
         var problems: [ContainerID: [String]] = [:]
         for (replica, volumes) in users {
             // A volume without any claim is about to get one.
             let found = volumes.filter { !catalog.claims(of: $0).isEmpty }.compactMap {
-                VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: cache.store)
-                    .problem(now: now)
+                VolumeReport(
+                    $0,
+                    catalog: catalog,
+                    holders: holders[$0] ?? [],
+                    available: available,
+                    store: cache.store,
+                    site: site
+                )
+                .problem(now: now)
             }
             if !found.isEmpty { problems[replica] = found }
         }

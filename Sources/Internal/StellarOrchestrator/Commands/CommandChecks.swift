@@ -165,6 +165,7 @@ struct CommandChecks {
         let catalog = context.cache.volumeCatalog(of: next.app.name)
         try next.checkVolumesAreTogether(catalog, previous: previous)
         guard !allowsEmpty else { return }
+        try context.checkIsNotAwaited(next.app)
         if previous == nil, let volume = context.store.volumesAwaitingDumps(of: next.app.name).first {
             throw AppError(
                 .failedPrecondition,

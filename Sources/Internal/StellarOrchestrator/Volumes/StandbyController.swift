@@ -95,8 +95,10 @@ actor StandbyController {
         let incompatible = nodes.map { Node(id: $0.id, capacity: context.store.capacity(of: $0.id)) }
             .filter { !desired.canRun(servicesUsing: group.map(\.volume), on: $0) }
         let lastResort = Set(diverged.map(\.node) + incompatible.map(\.id))
+        let site: SiteNodes? = context.cache.site(of: desired.app.name, among: nodes)
         let candidates = AppLeaders.ranking(for: "\(group[0].volume)", among: nodes, preferring: nil).filter {
             $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil
+                && site?.isForeign($0) != true
         }
         let holders = group[0].copies.map(\.node).filter(candidates.contains)
         let ranked =

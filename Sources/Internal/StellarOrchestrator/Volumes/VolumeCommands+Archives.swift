@@ -26,6 +26,7 @@ extension VolumeCommands {
         let report = try await report(named: name)
         let volume = report.volume
         let home = report.primary?.node ?? ""
+        if let node, node != home { try await checkSite(of: volume, allows: node, isRestore: true) }
         switch report.condition {
         case .ready:
             guard node ?? home == home else {

@@ -52,6 +52,7 @@ package struct VolumeCommands: Sendable {
     ) async throws -> Outcome {
         let group = try await group(named: name)
         _ = try await availableNode(target)
+        try await checkSite(of: group[0].volume, allows: target)
         try await send(.copy(to: target), group, to: target, progress)
         return Outcome(volumes: group.map(\.volume), node: target)
     }
@@ -148,9 +149,15 @@ package struct VolumeCommands: Sendable {
         of desired: DesiredApp?,
         leaving: Set<String>
     ) async throws -> NodeView {
-        if let requested { _ = try await availableNode(requested) }
+        if let requested {
+            _ = try await availableNode(requested)
+            try await checkSite(of: volumes[0], allows: requested)
+        }
         let nodes = await context.nodes()
         var input = await context.scheduler.input(moving: desired?.app.name ?? "", nodes: nodes)
+        if requested == nil, let site = context.cache.site(of: volumes[0].app, among: nodes) {
+            input.markUnavailable { !site.contains($0.id) }
+        }
         for node in input.nodes where desired?.canRun(servicesUsing: volumes, on: node) == false {
             input.reasons[node.id] =
                 "the services that use volume \(volumes[0]) have no image for the CPU of \(node.id)"
@@ -199,7 +206,7 @@ package struct VolumeCommands: Sendable {
         let all = try await group(named: name)
         let available = await context.nodes().availableIDs
         let first = all.first { $0.condition != .ready } ?? all[0]
-        let newest = first.condition == .conflict ? nil : first.others.first { available.contains($0.node) }?.node
+        let newest = first.condition == .conflict ? nil : first.promotable.first { available.contains($0.node) }?.node
         let own = context.node.id
         let isHome = all.allSatisfy { $0.condition == .ready && $0.primary?.node == own }
         if isHome, node ?? newest ?? own == own, !context.store.hasExchanged,
@@ -266,7 +273,7 @@ package struct VolumeCommands: Sendable {
         let reports = broken.isEmpty ? named : broken
         _ = try await group(named: name)
         let losses = reports.map { report in
-            let copy = report.others.first.map { ", although \($0.node) has data that you could promote instead" }
+            let copy = report.promotable.first.map { ", although \($0.node) has data that you could promote instead" }
             let backup = report.backup.map { ", although you could restore \($0) instead" }
             return "volume \(report.volume) will start empty\(copy ?? backup ?? "")"
         }
@@ -290,7 +297,7 @@ package struct VolumeCommands: Sendable {
     ///
     /// - Parameter item: the id of an item in the trash; nil takes the item with the newest data.
     ///
-    /// The secrets that were removed with the app come back too. An app's name stands for all of its deleted volumes.
+    /// The secrets that were removed with the app come back too. An app's name stands for the volumes deleted with it.
     package func undelete(_ name: String, item: String?, isConfirmed: Bool) async throws -> Outcome {
         let app = String(name.prefix { $0 != "." })
         var outcome = Outcome(volumes: [], node: "")
@@ -300,9 +307,14 @@ package struct VolumeCommands: Sendable {
             let catalog = context.cache.volumeCatalog(of: app)
             let trashed = Set(context.store.trashedVolumes().map(\.item.status.volume).filter { $0.app == app })
             let hasSecrets = !context.store.entries(in: Tables.secretTrash, under: app).isEmpty
-            names = trashed.filter { !catalog.exists($0) }.sorted().map { "\($0)" }
+            let deleted: Set<VolumeID> = trashed.filter { !catalog.exists($0) }
+            let earlier: Set<VolumeID> = context.volumesDeletedEarlier(than: app, among: deleted)
+            names = deleted.subtracting(earlier).sorted().map { "\($0)" }
             outcome.notes = trashed.filter(catalog.exists).sorted().map {
                 "volume \($0) exists again. To replace it and the app's secrets with those in the trash: \(Remedy("rm", app)), and then \(Remedy("volumes", "undelete", $0))"
+            }
+            outcome.notes += earlier.sorted().map {
+                "volume \($0) was deleted before the app. To get it back too: \(Remedy("volumes", "undelete", $0))"
             }
             if names.isEmpty, !hasSecrets { names = [name] }
         }
@@ -372,6 +384,7 @@ package struct VolumeCommands: Sendable {
         losses: [String],
         isConfirmed: Bool
     ) async throws -> Outcome {
+        try await checkSite(of: reports[0].volume, allows: node)
         for report in reports where report.condition == .ready && report.primary?.hasData == true {
             try checkUnused(
                 report.volume,
@@ -418,6 +431,7 @@ package struct VolumeCommands: Sendable {
         let volume = try Self.newName(name)
         try checkAccess(to: [volume])
         await context.witnesses.catchUp(volume.app)
+        try await checkSite(of: volume, allows: node ?? context.node.id)
         try await perform(.create, [volume], on: node ?? context.node.id) { _ in }
         return Outcome(volumes: [volume], node: node ?? context.node.id)
     }

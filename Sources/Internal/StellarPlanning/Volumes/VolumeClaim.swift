@@ -73,6 +73,13 @@ package struct VolumeClaim: StoredValue {
         data.role == .diverged && data.snapshot != nil && (ancestors ?? []).contains { $0.id == data.claim.id }
     }
 
+    /// Whether the volume has kept the data of an earlier claim, or has got it back after a restore on another node.
+    ///
+    /// That restore names the earlier claim as its ancestor too, but has the very next epoch.
+    package func hasDataOf(_ earlier: VolumeClaim) -> Bool {
+        id == earlier.id || ancestors?.last?.id == earlier.id && epoch > earlier.epoch &+ 1
+    }
+
     package func supersedes(_ other: VolumeClaim) -> Bool {
         epoch > other.epoch || epoch == other.epoch && id == other.id && generation > other.generation
     }

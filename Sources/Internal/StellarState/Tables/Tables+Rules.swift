@@ -6,9 +6,10 @@ extension Tables {
     static func layout(of key: StoreKey) -> TableLayout? { all.first { $0.keyText(of: key) != nil } }
 
     /// Whether a record belongs in an off-site backup. The store's own state does not, and neither do the records about
-    /// backups, which include the storage's credentials. The exception is ``backupPreferences``.
+    /// backups, which include the storage's credentials. The exceptions are ``backupPreferences`` and ``awaitedSites``.
     package static func isBackedUp(_ key: StoreKey) -> Bool {
         ![StoreBucket.store, StoreBucket.backups].contains(key.bucket) || key == backupPreferences.storeKey(.only)
+            || awaitedSites.layout.keyText(of: key) != nil
     }
 
     /// The writes that give a new cluster the records of a lost one, following each table's ``TableLayout/Rebuild`` rule.

@@ -34,7 +34,7 @@ package enum Tables {
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
         crashLoops.layout, serverErrors.layout,
         backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
-        retirements.layout, reinstatements.layout, backupPreferences.layout,
+        retirements.layout, reinstatements.layout, backupPreferences.layout, awaitedSites.layout,
     ]
 
     // MARK: Apps
@@ -254,6 +254,11 @@ package enum Tables {
     /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
     package static let generatedBackupPassword: Table<SingleKey, String> = backupTable("generated-password")
     package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = backupTable("cluster-restore")
+    /// By app. Read it with `awaitedSite(of:)`, because a record can outlast the wait.
+    package static let awaitedSites: Table<String, AwaitedSite> = backupTable(
+        "awaited-sites/",
+        rebuild: .fromChosenBackup
+    )
     /// By the node that found the record. Other nodes that it applies to need not reach the storage themselves.
     package static let retirements: Table<String, FoundRetirement> = backupTable("retirements/")
     /// The backup location whose ``retirements`` an admin has overruled, by node.

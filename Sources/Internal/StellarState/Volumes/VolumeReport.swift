@@ -25,6 +25,8 @@ package struct VolumeReport: Sendable {
     /// Whether the primary's node was removed with `sctl node remove`, and has not come back.
     package let isOnForgottenNode: Bool
     package let backup: VolumeBackup?
+    /// The site that the volume belongs to, which limits the advice; nil if it has none.
+    private let site: SiteNodes?
 
     /// Determines the condition of `volume` from its claims in `catalog` and the nodes' reports.
     ///
@@ -35,9 +37,11 @@ package struct VolumeReport: Sendable {
         catalog: VolumeCatalog,
         holders: [NodeVolume],
         available: Set<String>,
-        store: any StoreBackend
+        store: any StoreBackend,
+        site: SiteNodes? = nil
     ) {
         self.volume = volume
+        self.site = site
         backup = store.lastBackup(of: volume)
         claims = catalog.claims(of: volume)
         primary = catalog.primary(of: volume)
@@ -62,6 +66,9 @@ package struct VolumeReport: Sendable {
 
     /// The volume's data on all nodes, except for the primary itself.
     package var others: [NodeVolume] { holders.filter { $0.node != primary?.node || $0.status.role != .primary } }
+
+    /// The ``others`` that may become the primary. Data on a node of another site may not.
+    package var promotable: [NodeVolume] { others.filter { site?.isForeign($0.node) != true } }
 
     /// The copies of earlier states of the primary, which a standby update may overwrite. Diverged data is excluded.
     package var copies: [NodeVolume] {
@@ -105,7 +112,7 @@ package struct VolumeReport: Sendable {
     }
 
     private func choices(_ first: String, now: Int64) -> String {
-        let promotions = others.map { holder in
+        let promotions = promotable.map { holder in
             "Or use \(Self.describe(holder, now: now)): \(Remedy("volumes", "promote", volume, "--node", holder.node))"
         }
         let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
@@ -117,7 +124,14 @@ package struct VolumeReport: Sendable {
         // A dump is restored only with its app.
         let subject = backup?.isDump == true ? volume.app : volume.description
         var lastResorts = ["\(restore): \(Remedy("backups", "restore", subject))"]
-        if !mayReturn { lastResorts.append("Or start with an empty volume: \(Remedy("volumes", "reset", volume))") }
+        if let site, !site.isAvailable {
+            lastResorts = [
+                "Its backups can be restored only at the site \(site.name), where no node is up. To replace a lost node, "
+                    + "add another one, and label it: \(Site.commandToJoin(site.name))"
+            ]
+        } else if !mayReturn {
+            lastResorts.append("Or start with an empty volume: \(Remedy("volumes", "reset", volume))")
+        }
         return ([first] + promotions + hint + lastResorts)
             .joined(separator: ". ")
     }
@@ -147,10 +161,11 @@ package struct VolumeReport: Sendable {
                 ? "It goes to the trash if \(holder.node) is needed for a standby copy. "
                 : "Until you delete it, \(holder.node) cannot hold a standby copy. "
             let effect = standby == nil ? "" : rule
+            let promote: Remedy = Remedy("volumes", "promote", volume, "--node", holder.node)
             return "\(holder.node) has diverged data for volume \(volume)\(origin), "
                 + "which may contain writes that the primary lacks. \(effect)"
                 + "\(sizeHint). To save the diverged data: \(Remedy("volumes", "export", volume, "--node", holder.node)). "
-                + "To use it instead: \(Remedy("volumes", "promote", volume, "--node", holder.node)). "
+                + (promotable.contains(holder) ? "To use it instead: \(promote). " : "")
                 + "To delete it: \(Remedy("volumes", "delete", volume, "--node", holder.node))"
         }
         return warnings + [standbyWarning(standby, now: now)].compactMap(\.self)
@@ -193,8 +208,19 @@ extension LiveAppCache {
         let needed = catalog.volumes.filter {
             catalog.exists($0) || current.apps[$0.app]?.replicas(using: $0).isEmpty == false
         }
-        return Set(needed).union(holders.keys).sorted().map {
-            VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: store)
+        let volumes: [VolumeID] = Set(needed).union(holders.keys).sorted()
+        let sites: [String: SiteNodes] = Set(volumes.map(\.app)).reduce(into: [:]) {
+            $0[$1] = site(of: $1, among: nodes)
+        }
+        return volumes.map {
+            VolumeReport(
+                $0,
+                catalog: catalog,
+                holders: holders[$0] ?? [],
+                available: available,
+                store: store,
+                site: sites[$0.app]
+            )
         }
     }
 }
