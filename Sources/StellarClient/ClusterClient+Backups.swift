@@ -53,7 +53,7 @@ public struct RestoreOptions: Sendable, Hashable {
     public var source: Source
     /// Restores a copy under this name, without host names, published ports or schedules. The original stays as it is.
     public var newName: String?
-    /// Whether to back up the current state first, so that the restore can be undone.
+    /// Whether to back up the current state first, so that the restore can be undone. If that is not possible, the restore fails.
     public var backsUpFirst: Bool
     /// Whether to delete the current data before the download, if the disk has no room for both.
     public var mayDeleteFirst: Bool
@@ -140,7 +140,7 @@ public struct Restore: Sendable {
 
     /// Replaces the data, and waits until the app works. Once the download has finished, cancelling the task does not stop it.
     ///
-    /// - Returns: The ID of the backup that has the state before the restore; nil if none was made.
+    /// - Returns: The ID of the backup that has the state before the restore; nil if none was made, or if it lacks a volume.
     /// - Throws: `StellarError` if the restore has failed, or if the app does not work afterwards.
     @discardableResult
     public func run(progress: @escaping ClusterClient.BackupProgressHandler = { _ in }) async throws -> String? {
@@ -148,7 +148,6 @@ public struct Restore: Sendable {
         request.at = plan.backup
         request.beforeDeploy = false
         request.discardCurrent = plan.deletesFirst
-        request.noBackup = request.noBackup || !plan.backsUpFirst && !plan.notBackedUp.isEmpty
         return try await client.followBackup(progress) { try await $0.restore(request, $1) }.undoBackup.nonEmpty
     }
 }

@@ -131,13 +131,12 @@ final class RemedyInterpreter: Sendable {
         try await backups.planRestore(request) { event in if event.hasPlan { planned.withLock { $0 = event.plan } } }
         let plan = planned.withLock { $0 }
         (plan.changes + plan.warnings).forEach(show)
-        if !request.undo, plan.backsUpFirst {
+        if !request.undo, plan.backsUpFirst, plan.notBackedUp.isEmpty {
             show("To undo it: \(Remedy("backups", "restore", project.name, "--undo"))")
         }
         outcome.withLock { $0.wasAsked = plan.discardsWrites }
         request.at = plan.backup
         request.beforeDeploy = false
-        request.noBackup = !plan.backsUpFirst && !plan.notBackedUp.isEmpty
         try await backups.restore(request) { if !$0.warning.isEmpty { self.show($0.warning) } }
     }
 

@@ -8,6 +8,26 @@ import Testing
 @testable import StellarCLI
 
 struct BackupVerbTests {
+    @Test(arguments: [["backups", "restore", "shop"], ["rollback", "shop", "--with-data"]], [false, true])
+    func onlyNoBackupSkipsTheBackupOfARestore(command: [String], isSkipped: Bool) async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                daemon.streaming(StellarMethods.Backups.planRestore, BackupRestoreRequest.self) {
+                    (writer: RPCResponseWriter<BackupEvent>) in
+                    try await writer.send(.with { ($0.plan.backup, $0.plan.notBackedUp) = ("b1", ["shop"]) })
+                },
+                daemon.streaming(StellarMethods.Backups.restore, BackupRestoreRequest.self) {
+                    (_: RPCResponseWriter<BackupEvent>) in
+                },
+            ]
+        } _: { address, daemon in
+            let options = ["--addr", address, "--yes", "--discard-current"] + (isSkipped ? ["--no-backup"] : [])
+            await expectEqual(SctlMain.run(arguments: command + options, console: Transcript().console), .ok)
+            #expect(daemon.requests.count == 2 && daemon.requests[0].contains("discard_current: true"))
+            #expect(daemon.requests.allSatisfy { $0.contains("no_backup") == isSkipped }, "\(daemon.requests)")
+        }
+    }
+
     @Test func listShowsOnlyTheNamedApp() async throws {
         var whole = BackupInfo()
         whole.id = "whole"

@@ -113,7 +113,7 @@ struct LocalBackupDisk: BackupDisk {
                 guard VolumeFolders.isDirectory(source), VolumeFolders.isDirectory("\(source)/data") else {
                     throw StellarError(
                         .dataLoss,
-                        "the backup lacks the data of volume \(saved.status.volume); choose another with --at"
+                        "the backup lacks the data of volume \(saved.status.volume); choose another (see: \(Remedy("backups", "list")))"
                     )
                 }
                 try folders.stage(id, token: token, movingFrom: source)

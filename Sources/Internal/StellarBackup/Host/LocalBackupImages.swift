@@ -112,7 +112,7 @@ struct LocalBackupImages: BackupImages {
 struct BlobLayout: Sendable {
     static let damaged = StellarError(
         .dataLoss,
-        "the backup's list of images is damaged; choose another backup with --at"
+        "the backup's list of images is damaged; choose another backup (see: \(Remedy("backups", "list")))"
     )
     /// Far more than any node's images, and small enough that sums cannot overflow.
     private static let maximumSize: Int64 = 1 << 50

@@ -109,10 +109,14 @@ struct ApplicationsRollback: AppVerb {
 
     @Flag(help: "Also return the data and secrets to their state before the last deploy. Needs the admin role.")
     var withData = false
+    @OptionGroup var replacement: ReplacementOptions
     @Flag(name: .shortAndLong, help: "Do not ask before running on data that may be migrated, or before --with-data.")
     var yes = false
 
     func validate() throws {
+        guard withData || !replacement.noBackup && !replacement.discardCurrent else {
+            throw ValidationError("--no-backup and --discard-current need --with-data")
+        }
         guard !withData || version == nil else {
             throw ValidationError(
                 "--with-data undoes only the last deploy; to go further back, use \(Remedy("backups", "restore", "--at"))"
@@ -133,7 +137,7 @@ struct ApplicationsRollback: AppVerb {
         guard !withData else {
             return try await restore(
                 name,
-                RestoreOptions(source: .beforeLastDeploy),
+                replacement.options(from: .beforeLastDeploy),
                 with: client,
                 isConfirmed: yes,
                 isDryRun: dry.dryRun

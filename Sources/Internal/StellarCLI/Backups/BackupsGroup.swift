@@ -144,9 +144,7 @@ struct BackupsRestore: Verb {
     @Option(name: .customLong("as"), help: ArgumentHelp("Restore a copy under this name.", valueName: "name"))
     var newName: String?
     @Flag(help: "Go back to the state before the app's last restore. Repeat it to go back further.") var undo = false
-    @Flag(help: "Don't back up the current state first.") var noBackup = false
-    @Flag(help: "If the disk has no room for both, verify the backup and delete the current data before the download.")
-    var discardCurrent = false
+    @OptionGroup var replacement: ReplacementOptions
     @Flag(help: "With a volume, also go back to the version and secrets that match its data.") var withCode = false
     @Flag(help: "Restore only the app's pushed images, and leave it running.") var images = false
     @Flag(help: "Only show the plan.") var dryRun = false
@@ -160,15 +158,15 @@ struct BackupsRestore: Verb {
 
     func run() async throws {
         let name = try await resolver(project).backupEntry(name, for: .change)
-        let options = RestoreOptions(
-            source: undo ? .beforeLastRestore : at.map { .at($0) } ?? .latest,
-            newName: newName,
-            backsUpFirst: !noBackup,
-            mayDeleteFirst: discardCurrent,
-            includesCode: withCode,
-            isImagesOnly: images
+        var options: RestoreOptions = replacement.options(
+            from: undo ? .beforeLastRestore : at.map { .at($0) } ?? .latest
         )
-        try await withOneConnection { try await restore(name, options, with: $0, isConfirmed: yes, isDryRun: dryRun) }
+        options.newName = newName
+        options.includesCode = withCode
+        options.isImagesOnly = images
+        try await withOneConnection { [options] in
+            try await restore(name, options, with: $0, isConfirmed: yes, isDryRun: dryRun)
+        }
     }
 }
 

@@ -1,7 +1,19 @@
+import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCore
 import StellarRPC
+
+/// The options that a refused restore can advise. Every command that restores must have them.
+struct ReplacementOptions: ParsableArguments {
+    @Flag(help: "Restore the data without backing up the current state first.") var noBackup: Bool = false
+    @Flag(help: "If the disk has no room for both, verify the backup and delete the current data before the download.")
+    var discardCurrent: Bool = false
+
+    func options(from source: RestoreOptions.Source) -> RestoreOptions {
+        RestoreOptions(source: source, backsUpFirst: !noBackup, mayDeleteFirst: discardCurrent)
+    }
+}
 
 extension Verb {
     /// Shows the plan of a restore, asks for confirmation, and carries it out.
