@@ -34,7 +34,9 @@ struct HostTreeTests {
                 in: root
             )
             let paths = ["missing", "bare", "broken", "empty", "shared", "deep", "linked", "file"]
-            let filled = try paths.filter { try HostTree("\(root)/\($0)", distrusting: []).hasData(besides: ["inner"]) }
+            let filled = try paths.filter {
+                try HostTree("\(root)/\($0)", distrusting: []).hasData(awaiting: nil, besides: ["inner"])
+            }
             #expect(filled == ["deep", "linked", "file"])
         }
     }
@@ -54,9 +56,17 @@ struct HostTreeTests {
             let results = Result {
                 [
                     try HostTree("\(root)/host/app", distrusting: [])
-                        .fill(from: "\(root)/download", at: "data", besides: ["inner"], without: ["later"]),
-                    try HostTree("\(root)/host/new/file", distrusting: []).fill(from: "\(root)/download", at: "file"),
-                    try HostTree("\(root)/host/other", distrusting: []).fill(from: root, at: "host/app/link/kept"),
+                        .fill(from: "\(root)/download", of: "1f", at: "data", besides: ["inner"], without: ["later"]),
+                    try HostTree("\(root)/host/new/file", distrusting: []).fill(
+                        from: "\(root)/download",
+                        of: "1f",
+                        at: "file"
+                    ),
+                    try HostTree("\(root)/host/other", distrusting: []).fill(
+                        from: root,
+                        of: "1f",
+                        at: "host/app/link/kept"
+                    ),
                 ]
             }
             let found = try await shell(
@@ -74,12 +84,13 @@ struct HostTreeTests {
     @Test func anInterruptedFillIsFinished() async throws {
         try await TemporaryDirectory.with { root in
             try await shell(
-                "mkdir -p app/.stellar-ready download/data; touch app/moved app/.stellar-ready/rest",
+                "mkdir -p app/.stellar-ready-1f download/data; touch app/moved app/.stellar-ready-1f/rest",
                 in: root
             )
             let tree = try HostTree("\(root)/app", distrusting: [])
-            try expectEqual(tree.hasData(), false)
-            try expectEqual(tree.fill(from: "\(root)/download", at: "data"), true)
+            try expectEqual(tree.hasData(awaiting: "2e"), true)
+            try expectEqual(tree.hasData(awaiting: "1f"), false)
+            try expectEqual(tree.fill(from: "\(root)/download", of: "1f", at: "data"), true)
             try await expectEqual(shell("ls -A app", in: root), "moved\nrest\n")
         }
     }

@@ -94,6 +94,13 @@ import Testing
             shops.expectRefusal("would start without its data") {
                 _ = try shops.run { try await $0.create(Shops.till(at: "paris")) { _ in } }
             }
+            shops.expectRefusal("requires the admin role") {
+                _ = try shops.run {
+                    var request = ChangeRequest(.deploy(Shops.till(at: "paris")), by: Requester(role: .deploy))
+                    request.allowsEmptyVolumes = true
+                    return try await $0.commands.run(request) { _ in }
+                }
+            }
             try shops.restore("till-paris")
             shops.expect(shops.rows(of: "till-paris.data", on: 1) == [2])
             shops.expect(shops.cluster.hosts[1].running == ["till-paris.db.0"])

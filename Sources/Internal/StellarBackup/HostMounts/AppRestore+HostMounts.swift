@@ -12,6 +12,19 @@ struct HostMountRestore: Sendable {
     /// The paths that have no data and get none, as `NODE:PATH`.
     fileprivate var lacking: [String] = []
 
+    /// The paths that an earlier attempt of this restore has filled already.
+    fileprivate var finished: [(node: String, item: RestoreHostMounts.Item)] = []
+
+    /// The paths that have the backup's data after the restore.
+    fileprivate var restored: [(node: String, item: RestoreHostMounts.Item)] {
+        finished + parts.flatMap { node, part in part.items.map { (node, $0) } }
+    }
+
+    /// The value of ``RestoreHold/hostPaths`` before or after this attempt has filled its paths.
+    func names(isFilled: Bool) -> Set<String> {
+        Set((isFilled ? restored : finished).map { "\($0.node):\($0.item.path)" })
+    }
+
     /// The paths that get the backup's data, by node.
     private var filled: [(node: String, path: String)] {
         parts.sorted { $0.key < $1.key }.flatMap { node, part in part.items.map { (node, $0.path) } }
@@ -24,7 +37,7 @@ struct HostMountRestore: Sendable {
 
     /// Whether a path gets the backup's data on every node that mounts it.
     fileprivate func restores(_ path: String) -> Bool {
-        filled.contains { $0.path == path } && !kept.contains { $0.path == path }
+        restored.contains { $0.item.path == path } && !kept.contains { $0.path == path }
     }
 }
 
@@ -104,9 +117,12 @@ extension AppRestore {
         var task: RestoreHostMounts = RestoreHostMounts(app: plan.name, attempt: plan.attempt, items: items)
         let isReachable: Bool = nodes.availableIDs.contains(node)
         let empty: [String] = isReachable ? try await emptyPaths(of: task, on: node, among: nodes) : []
+        let earlier: RestoreHold? = current?.restore?.backup == backup?.id ? current?.restore : nil
         for item in items {
             let name: String = "\(node):\(item.path.withoutRemedies)"
-            if !empty.contains(item.path) {
+            if isReachable, !empty.contains(item.path), earlier?.hostPaths.contains("\(node):\(item.path)") == true {
+                hostMounts.finished.append((node, item))
+            } else if !empty.contains(item.path) {
                 let reason: String = isReachable ? "it is not empty" : "\(node) is unreachable"
                 let warning: String = "host path \(name) is not restored, and keeps its current data, because "
                 let advice: String? = item.saved.map { "\(reason). \(offer($0))" }
@@ -151,7 +167,7 @@ extension AppRestore {
 
     /// A dump that replaces nothing may have the same rows as the files of a host path.
     private mutating func leaveOutDuplicateDumps(of app: App) {
-        let filled: [String] = hostMounts.parts.values.flatMap(\.items).filter { $0.saved?.size != 0 }.map(\.path)
+        let filled: [String] = hostMounts.restored.map(\.item).filter { $0.saved?.size != 0 }.map(\.path)
         for replica in plan.dumpsWithoutVolumes {
             let services: [Service] = app.requirements(of: replica.service).compactMap { app.service(named: $0) }
             guard app.service(named: replica.service)?.backup.commands?.replaces == nil,

@@ -43,6 +43,7 @@ struct RestoreHostMounts: BackupTask {
     /// - Returns: after `inspect`, the paths that have no data.
     func run(in session: BackupSession) async throws -> [String] {
         guard Name.problem(with: app) == nil else { throw StellarError(.invalidArgument, "invalid restore request") }
+        for saved in items.compactMap(\.saved) { _ = try ResticRepository.validated(saved.snapshot) }
         let access: HostMountAccess = try HostMountAccess(session)
         switch action {
         case .inspect: return try await inspect(access)
@@ -73,7 +74,7 @@ struct RestoreHostMounts: BackupTask {
         var empty: [String] = []
         for item in items {
             let isEmpty: Bool? = try await withTree(of: item, access) { tree in
-                guard try !tree.hasData(besides: item.others) else { return false }
+                guard try !tree.hasData(awaiting: item.saved?.snapshot, besides: item.others) else { return false }
                 guard let size = item.saved?.size, size > 0, let reason = tree.shortage(for: size) else { return true }
                 throw StellarError(.resourceExhausted, "not enough disk space: \(reason). Free some space")
             }
@@ -130,9 +131,10 @@ struct RestoreHostMounts: BackupTask {
             }
             access.session.step("Filling host path \(context.own):\(item.path.withoutRemedies)")
             let isFilled: Bool? = try await withTree(of: item, access) { tree in
-                guard try tree.hasData(besides: item.others) else {
+                guard try tree.hasData(awaiting: saved.snapshot, besides: item.others) else {
                     return try tree.fill(
                         from: download,
+                        of: saved.snapshot,
                         at: "\(saved.source.volume)/data/\(inside)",
                         besides: item.others,
                         without: Set(later.map { $0.path.path(inside: item.path) })

@@ -215,6 +215,7 @@ struct AppRestore: Sendable {
         hold.undoBackup = previous?.id ?? current?.restore?.undoBackup
         hold.isUndo = purpose == .undo
         hold.postponed = plan.loaders
+        hold.hostPaths = hostMounts.names(isFilled: false)
         if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
         let wayBack = purpose == .giveUp || previous?.isWhole == false ? nil : hold.undoBackup
@@ -233,6 +234,10 @@ struct AppRestore: Sendable {
             if let previous, current != nil { try await saveLastWrites(in: previous) }
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
             try await performOnHostMounts(.fill)
+            if hold.hostPaths != hostMounts.names(isFilled: true) {
+                hold.hostPaths = hostMounts.names(isFilled: true)
+                try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
+            }
             try await install()
             try await loadDumps(hold)
         } catch {

@@ -157,6 +157,9 @@ struct CommandChecks {
         case .rollback(let release): for spec in release.specs { try requester.checkAccess(to: spec) }
         case .deploy, .update, .changeSecret, .delete: break
         }
+        if request.allowsEmptyVolumes, store.awaitedSite(of: command.app) != nil {
+            try requester.requireAdmin(because: "the backups of \(command.app) would expire")
+        }
         let spec = command.spec(given: current)
         if let spec {
             try requester.checkAccess(to: spec)

@@ -19,6 +19,8 @@ package struct RestoreHold: Sendable, Hashable, Codable {
     package var settings: App?
     /// The overrides of the services that run only so that a dump can load. They apply again when the restore ends.
     @OmittedIfEmpty package var postponed: [String: ServiceOverride] = [:]
+    /// The host paths that this restore has filled, as `NODE:PATH`, so that a repeat does not take their files for newer data.
+    @OmittedIfEmpty package var hostPaths: Set<String> = []
 
     package init(id: UInt64, source: String, services: Set<String>) {
         self.id = id

@@ -6,21 +6,26 @@ import SystemPackage
 
 // Restores a host path that has no data. Nothing here overwrites or deletes a file that has content.
 //
-// The files arrive in `.stellar-partial`, which is renamed to `.stellar-ready` once it is whole, and then emptied into the
-// directory. So a directory that was filled only in part is never mistaken for one that has its data.
+// The files arrive in `.stellar-partial`, which is renamed to `.stellar-ready-ID` once it is whole, and then emptied into
+// the directory. So a directory that was filled only in part is never mistaken for one that has its data.
 extension HostTree {
     private static let partial: String = ".stellar-partial"
-    private static let ready: String = ".stellar-ready"
     /// In bytes.
     private static let chunkSize: Int = 16 << 20
 
+    /// A container cannot guess this name, so it cannot pass off its own files as a download.
+    static func ready(_ snapshot: String) -> String { ".stellar-ready-\(snapshot.prefix(32))" }
+
     /// Whether it has anything that a restore must keep. Directories without files, such as `lost+found`, do not count.
     ///
-    /// - Parameter others: the paths inside it that are restored on their own, relative to it.
-    package func hasData(besides others: Set<String> = []) throws -> Bool {
+    /// - Parameters:
+    ///   - snapshot: the id of the copy that would fill it. What an interrupted fill from that copy has left does not count.
+    ///   - others: the paths inside it that are restored on their own, relative to it.
+    package func hasData(awaiting snapshot: String?, besides others: Set<String> = []) throws -> Bool {
         guard let handle else { return false }
         guard handle.status.kind == S_IFDIR else { return isSpecial || handle.status.st_size > 0 }
-        return try handle.child(Self.ready) == nil && handle.hasFiles(besides: others.union([Self.partial]))
+        if let snapshot, try handle.child(Self.ready(snapshot)) != nil { return false }
+        return try handle.hasFiles(besides: others.union([Self.partial]))
     }
 
     /// Explains why `bytes` would not fit on its disk; nil if they would.
@@ -30,11 +35,12 @@ extension HostTree {
     ///
     /// - Parameters:
     ///   - subpath: the directory or file to use, relative to `download`.
-    ///   - others: see ``hasData(besides:)``. Those that have data keep it.
+    ///   - others: see ``hasData(awaiting:besides:)``. Those that have data keep it.
     ///   - later: the paths inside it that are filled afterwards, from downloads of their own.
     /// - Returns: false if the download lacks `subpath`.
     package func fill(
         from download: String,
+        of snapshot: String,
         at subpath: String,
         besides others: Set<String> = [],
         without later: Set<String> = []
@@ -51,23 +57,24 @@ extension HostTree {
             return true
         }
         let target: InodeHandle = try handle ?? above.makeDirectory(name, mode: 0o700)
-        if try target.child(Self.ready) == nil {
+        let ready: String = Self.ready(snapshot)
+        if try target.child(ready) == nil {
             let kept: Set<String> = try others.filter { try target.descendant($0)?.hasFiles() == true }
             try Self.prune(source, removing: kept.union(later))
             try target.removeTree(Array(Self.partial.utf8CString))
-            if renameat(sourceParent.descriptor, sourceName, target.descriptor, Self.ready) != 0 {
+            if renameat(sourceParent.descriptor, sourceName, target.descriptor, ready) != 0 {
                 guard errno == EXDEV else { throw Errno(rawValue: errno) }
                 let scratch: InodeHandle = try target.makeDirectory(Self.partial, mode: 0o700)
                 let links: InodeHandle = try scratch.makeDirectory("links", mode: 0o700)
                 try Self.copy(source, as: Array("data".utf8CString), in: scratch, links: links)
                 try VolumeFolders.flush(target.path)
-                try Errno.check(renameat(scratch.descriptor, "data", target.descriptor, Self.ready))
+                try Errno.check(renameat(scratch.descriptor, "data", target.descriptor, ready))
             }
         }
         try target.removeTree(Array(Self.partial.utf8CString))
-        try Self.merge(InodeHandle(Self.ready, in: target), into: target)
+        try Self.merge(InodeHandle(ready, in: target), into: target)
         try target.copyAttributes(of: source)
-        try Errno.check(unlinkat(target.descriptor, Self.ready, AT_REMOVEDIR))
+        try Errno.check(unlinkat(target.descriptor, ready, AT_REMOVEDIR))
         try VolumeFolders.flush(target.path)
         return true
     }
@@ -77,6 +84,11 @@ extension HostTree {
         try parent.removeTree(temporary)
         try copy(source, as: temporary, in: parent, links: nil)
         try VolumeFolders.flush(parent.path)
+        if let existing = try parent.child(name), existing.status.kind != S_IFDIR, existing.status.st_size > 0 {
+            // Something has written to it during the copy.
+            try parent.removeTree(temporary)
+            throw Errno.fileExists
+        }
         // A missing source may have been created as an empty directory.
         unlinkat(parent.descriptor, name, AT_REMOVEDIR)
         try Errno.check(renameat(parent.descriptor, temporary, parent.descriptor, name))
