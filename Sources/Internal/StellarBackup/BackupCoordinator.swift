@@ -48,12 +48,14 @@ package final class BackupCoordinator: Sendable {
     package init(context: BackupContext) {
         self.context = context
         retirement = RetirementWatch(context: context)
-        context.apps.context.backUpApps { [weak self] app, note in
+        context.apps.context.backUpApps { [weak self] scope, note in
             guard let self else { throw CancellationError() }
             // The user who deploys gets no access to the backup, so the deploy role is enough.
             return try await backUp(
-                app: app,
+                app: scope.app,
+                only: scope.volumes,
                 by: .daemon,
+                isBeforeDeploy: true,
                 report: { _ in },
                 onWait: { note("\(Self.waitingForDeletion).") }
             ).id
@@ -181,22 +183,27 @@ package final class BackupCoordinator: Sendable {
             try context.checkMayWrite()
             let (settings, time) = (try context.settings(), now)
             try context.checkNoRotation(since: settings)
-            let failed = store.backupOutcome(.start).flatMap {
-                $0.time > store.backupOutcome(.success)?.time ?? 0 ? $0.count : nil
-            }
+            let finished: Int64? = [.success, .leftOut].compactMap { store.backupOutcome($0)?.time }.max()
+            let failed = store.backupOutcome(.start).flatMap { $0.time > finished ?? 0 ? $0.count : nil }
             await record(.start, BackupOutcome(time: time, count: (failed ?? 0) &+ 1))
             try await recording(.backup, BackupOutcome(time: time)) { _ in
-                let backup = try await makeBackup(of: nil, with: settings, by: requester, report: report)
+                let (backup, error) = try await makeBackup(of: nil, with: settings, by: requester, report: report)
+                if !backup.leftOut.isEmpty { await record(.leftOut, BackupOutcome(time: time, errors: backup.missing)) }
+                if let error { throw error }
                 await record(.success, BackupOutcome(time: time))
                 report(.with { $0.backup = backup.info })
             }
         }
     }
 
-    /// Backs up one app. Throws unless all of it was saved.
+    /// Backs up one app, or only some of its volumes. Throws unless all of that was saved.
+    ///
+    /// - Parameter isBeforeDeploy: whether to accept that host paths wait for the operator, which has its own alert.
     private func backUp(
         app: String,
+        only volumes: [VolumeID]? = nil,
         by requester: Requester,
+        isBeforeDeploy: Bool = false,
         report: @escaping BackupReporter,
         onWait: () -> Void
     ) async throws -> BackupCatalog.Backup {
@@ -209,7 +216,15 @@ package final class BackupCoordinator: Sendable {
             // A deletion can also begin between two parts of the backup.
             return try await session.waitingForLock(onWait: onWait) {
                 try await session.repository.testWriting()
-                return try await makeBackup(of: app, with: context.settings(), by: requester, report: report)
+                let (backup, error) = try await makeBackup(
+                    of: app,
+                    only: volumes,
+                    with: context.settings(),
+                    by: requester,
+                    report: report
+                )
+                if let error, !isBeforeDeploy || backup.leftOut.isEmpty { throw error }
+                return backup
             }
         }
     }
@@ -232,18 +247,20 @@ package final class BackupCoordinator: Sendable {
 
     // MARK: Steps
 
-    /// Backs up one app, or with nil the cluster. Throws unless every part succeeded.
+    /// Backs up one app, or with nil the cluster. Also returns an error if a part failed.
     private func makeBackup(
         of app: String?,
+        only volumes: [VolumeID]? = nil,
         with settings: BackupSettings,
         by requester: Requester,
         mayRepeat: Bool = true,
         report: @escaping BackupReporter
-    ) async throws -> BackupCatalog.Backup {
+    ) async throws -> (BackupCatalog.Backup, StellarError?) {
         let session = try context.session(at: settings.location, for: requester, report: report)
         let catalog = try await open(session, series: settings.series, isForOneApp: app != nil)
         var run = try await BackupRun(
             of: app,
+            only: volumes,
             in: session,
             series: settings.series,
             after: catalog,
@@ -254,14 +271,21 @@ package final class BackupCoordinator: Sendable {
         await context.recordVolumes(of: backup, dumps: run.dumps, at: settings.location, after: catalog)
         if run.isOutdated, mayRepeat {
             session.step("Backing up again, because an app was deployed meanwhile")
-            return try await makeBackup(of: app, with: settings, by: requester, mayRepeat: false, report: report)
+            return try await makeBackup(
+                of: app,
+                only: volumes,
+                with: settings,
+                by: requester,
+                mayRepeat: false,
+                report: report
+            )
         }
         guard backup.missing.isEmpty else {
             report(.with { $0.backup = backup.info })
             let reasons = run.failures.prefix(10).map(\.reason).joined(separator: "; ")
-            throw StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)")
+            return (backup, StellarError(.unavailable, "backup \(backup.id) is partial: \(reasons)"))
         }
-        return backup
+        return (backup, nil)
     }
 
     /// Prepares to write to the repository, and returns its backups.
@@ -320,7 +344,7 @@ package final class BackupCoordinator: Sendable {
                     series: settings.series,
                     now: now,
                     retention: BackupRetention(counts: preferences.keep),
-                    needed: context.neededBackups
+                    needed: context.neededBackups.union(context.backupsOfAwaitedSites(in: catalog))
                 )
             }
         }

@@ -45,9 +45,11 @@ struct BackupRun {
 
     /// - Parameters:
     ///   - scope: the only app to back up.
+    ///   - volumes: the only volumes of that app to back up. The backup then does not list the app, and has no images.
     ///   - restoring: the apps whose data is about to be replaced.
     init(
         of scope: String?,
+        only volumes: [VolumeID]? = nil,
         in session: BackupSession,
         series: Int64,
         after catalog: BackupCatalog,
@@ -61,14 +63,21 @@ struct BackupRun {
             throw StellarError(.notFound, "app \(quoted(scope)) not found (see: \(Remedy("ls")))")
         }
         state = try await ClusterState(of: context)
-        apps = Set(plans.map(\.app))
+        apps = volumes == nil ? Set(plans.map(\.app)) : []
         backup.omitted = plans.flatMap(\.plan.notCovered)
         // New apps and those that failed last time go last, so that even many slow ones cannot delay the others.
         let proven = catalog.backups.last { $0.scope == nil }?.apps ?? []
-        var first: [BackupJob] = [.images(of: scope, state)]
-        var last: [BackupJob] =
-            scope == nil ? context.cluster.store.backupPreferences.hostPaths.map(BackupJob.hostPath) : []
+        var first: [BackupJob] = volumes == nil ? [.images(of: scope, state)] : []
+        let nodes: [NodeView] = await context.cluster.nodes()
+        let chosen: [NodePath] = scope == nil ? context.cluster.store.backupPreferences.hostPaths : []
+        let mounts: [PlannedHostMount] = plans.flatMap(\.plan.hostMounts)
+        var last: [BackupJob] = chosen.filter { path in
+            // The job of an app that mounts the directory saves it.
+            nodes.objectionToHostMounts(on: path.node) != nil
+                || !mounts.contains { $0.mount == HostMount(path: path.path) && $0.nodes.contains(path.node) }
+        }.map(BackupJob.hostPath)
         for (app, desired, var plan) in plans {
+            if let volumes { plan.limit(to: volumes) }
             if restoring.contains(app) { plan.obstacle = "it is being restored" }
             if proven.contains(app) {
                 first.append(.app(app, desired, plan))
@@ -133,10 +142,12 @@ struct BackupRun {
         manifest.spareDumps = results.flatMap(\.spareDumps)
         manifest.images = results.flatMap(\.images)
         manifest.hostPaths = results.flatMap(\.hostPaths)
+        manifest.skippedHostPaths = results.flatMap(\.skippedHostPaths)
         backup.setContents(to: manifest)
         let failures = failures
         backup.apps = apps.subtracting(failures.flatMap(\.apps))
         backup.missing = failures.flatMap(\.parts)
+        backup.leftOut = failures.allSatisfy { $0.leftOut != nil } ? Set(failures.compactMap(\.leftOut)) : []
         backup.isComplete = failures.isEmpty && backup.scope == nil
         backup.edition += 1
         try await session.repository.save(manifest, of: backup)
@@ -165,7 +176,7 @@ extension BackupContext {
     fileprivate func plans(of scope: String?) -> [(app: String, desired: DesiredApp?, plan: BackupPlan)] {
         let cache = reconciler.cache
         let volumes = cache.volumeCatalog()
-        let apps = cache.current.apps
+        let apps = cache.current.apps.mapValues(\.unprepared)
         let hostPaths = scope == nil ? cluster.store.backupPreferences.hostPaths : []
         let names = Set(apps.keys).union(volumes.volumes.filter(volumes.exists).map(\.app))
         return names.filter { scope == nil || $0 == scope }.sorted().map {

@@ -1,5 +1,6 @@
+package import FoundationEssentials
 package import Logging
-package import NIOCore
+import NIOCore
 package import StellarAgent
 package import StellarCore
 package import StellarRuntime
@@ -119,6 +120,18 @@ package struct HostVolumes: VolumeBackend {
         return try await blocking(evenIfCancelled: true) { try seeds.apply(seed, policy, containers: users) }
     }
 
+    package func has(seed: String, in volume: VolumeID) async throws -> Bool {
+        try await blocking(evenIfCancelled: true) { SeedStore(of: volume, in: folders).has(seed) }
+    }
+
+    package func add(_ seed: StoredSeed) async throws {
+        try await StoredSeedReader(seed: seed, folders: folders, images: containers).run()
+    }
+
+    package func untrackedFiles(in volume: VolumeID) async throws -> UntrackedFiles? {
+        try await blocking(evenIfCancelled: true) { SeedStore(of: volume, in: folders).untrackedFiles }
+    }
+
     package func isUnchanged(_ volume: VolumeID) async throws -> Bool {
         try await blocking(evenIfCancelled: true) { try SeedStore(of: volume, in: folders).isUnchanged() }
     }
@@ -138,6 +151,17 @@ package struct HostVolumes: VolumeBackend {
 
     package func users(of volumes: [VolumeID]) async throws -> [ContainerID] {
         try await mounting(volumes).filter(\.hasProcess).compactMap { ContainerID($0.id) }.sorted()
+    }
+
+    /// The containers that have a process, and can write to one of these host paths or to a part of one.
+    package func writers(of paths: [String]) async throws -> [ContainerID] {
+        let writing: [ContainerInfo] = try await containers.containers(filters: []).filter { container in
+            container.hasProcess
+                && folders.writableSources(of: container).contains { source in
+                    !source.isSystemPath && paths.contains { $0.isPath(atOrBelow: source) || source.isPath(below: $0) }
+                }
+        }
+        return writing.compactMap { ContainerID($0.id) }.sorted()
     }
 
     private func mounting(_ volumes: [VolumeID]) async throws -> [ContainerInfo] {
@@ -209,25 +233,6 @@ package struct HostVolumes: VolumeBackend {
         return sizes
     }
 
-    /// Reads a volume as a tar archive, and returns its checksum.
-    ///
-    /// - Parameter replaced: Reads the files that deploys have replaced, instead of the data.
-    package func pack(
-        _ id: VolumeID,
-        replaced: Bool = false,
-        _ body: (ByteBuffer) async throws -> Void
-    ) async throws -> ContentDigest {
-        guard !replaced || VolumeFolders.isDirectory(folders.replaced(id)) else {
-            throw StellarError(.notFound, "no deploy has overwritten a file of volume \(id) on this node")
-        }
-        var hasher = ContentHasher(.sha256)
-        try await VolumeArchive.pack(replaced ? folders.replaced(id) : folders.data(id)) { bytes in
-            bytes.withUnsafeReadableBytes { hasher.update($0) }
-            try await body(bytes)
-        }
-        return hasher.finish()
-    }
-
     /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.
     ///
     /// - Parameter next: returns the next bytes of the archive, and finally its end.
@@ -272,6 +277,8 @@ package protocol VolumeContainers: Sendable {
     func delete(_ id: String) async throws
     func freezeWatchdog(for id: String) async throws -> FreezeWatchdog?
     func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result
+    func blobs(ofImage name: String) async throws -> [Descriptor]?
+    func readBlob(_ digest: ContentDigest, from offset: Int64, _ sink: (Data) async throws -> Void) async throws
 }
 
 extension ContainerRuntime: VolumeContainers {}

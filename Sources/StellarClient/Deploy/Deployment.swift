@@ -26,6 +26,7 @@ public struct Deployment: Sendable {
     private var copies: [String: String]
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
+    private var storedSeeds: [ApplicationStoredSeed] = []
     /// Whether the cluster has checked the request during the preparation.
     private var isChecked = false
     /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
@@ -53,6 +54,11 @@ public struct Deployment: Sendable {
     var prompts: (any DeployPrompts)? {
         get { options.prompts }
         set { answers.options.prompts = newValue }
+    }
+
+    var onConflict: ConflictResolution? {
+        get { options.onConflict }
+        set { answers.options.onConflict = newValue }
     }
 
     private var options: DeployOptions { answers.options }
@@ -106,6 +112,7 @@ public struct Deployment: Sendable {
         if let services = selection.services { self.project?.limitUploads(to: services) }
         try project.checkSecrets()
         project.document.compose?.selection.record(in: &self.spec.app)
+        self.spec.app.unscopedVolumes.formUnion(project.document.unscopedVolumes)
     }
 
     /// Makes only the checks that need no cluster. A move from Docker has its own rules for missing files and images.
@@ -158,6 +165,9 @@ public struct Deployment: Sendable {
             for warning in spec.app.warningsAboutGlobalData { await answers.warn(warning) }
             answers.add(DeployRisk.publicDatabases(of: spec.app, since: deployed))
             try await findPrivileges(since: deployed)
+            if spec.app.maySplitData(since: deployed) {
+                answers.add(DeployPlan(try await checkDuringPreparation()).risks.filter { $0.kind == .splitData })
+            }
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
@@ -314,6 +324,8 @@ public struct Deployment: Sendable {
     /// - Parameter adopting: The volumes that are copies of those directories.
     package mutating func finishImport(adopting: Set<VolumeID>) async throws {
         dockerImport?.isFinished = true
+        // Somebody may have deployed the app during the copy.
+        answers.options.expectedVersion = 0
         // The app must not start without the data in its host directories.
         for (number, service) in spec.app.services.enumerated() {
             for index in service.mounts.indices { spec.app.services[number].mounts[index].createsSource = false }
@@ -336,7 +348,7 @@ public struct Deployment: Sendable {
     /// - Throws: `StellarError` if the cluster would refuse the deploy.
     public func plan() async throws -> DeployPlan {
         var plan = DeployPlan(try await check())
-        plan.risks += answers.risks
+        plan.risks += answers.risks.filter { $0.kind != .splitData }
         plan.questions = questions
         plan.builds = builds.map(\.image)
         return plan
@@ -361,16 +373,18 @@ public struct Deployment: Sendable {
         var plan = ApplicationPlanRequest()
         plan.create = request
         plan.emptySecrets = plan.create.secrets.filter { Secret.isBlank($0.value) }.keys.sorted()
-        plan.create.secrets = plan.create.secrets.mapValues { _ in .init() }
+        // A site gets a new deploy ID only if its plan has a change, which may be the value of a secret.
+        if spec.app.site == nil { plan.create.secrets = plan.create.secrets.mapValues { _ in .init() } }
         plan.beforeImport = isBeforeImport
         return try await client.query { try await $0.application.plan(plan) }
     }
 
-    /// The API request for this deploy. A dry run sends the same one, without the values of secrets.
+    /// The API request for this deploy. A dry run sends the same one.
     private var request: ApplicationCreateRequest {
         var request = ApplicationCreateRequest(spec)
         request.files = project?.files ?? []
         request.secrets = project?.secrets ?? [:]
+        request.storedSeeds = storedSeeds
         request.keepDigests = project.map { $0.document.composeName != nil } ?? true
         request.pull = selection.pulls
         request.onlyServices = selection.services?.sorted() ?? []
@@ -381,6 +395,7 @@ public struct Deployment: Sendable {
         // A move from Docker has its own check for empty volumes. The node's check would wrongly refuse it, because an
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
+        request.allowSplitData = answers.accepts(.splitData)
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
         if let backsUp = options.backsUp { request.backup = backsUp }
@@ -398,8 +413,14 @@ public struct Deployment: Sendable {
         guard let pending = seeds, !isBeforeImport else { return }
         if pending.createsVolumes, options.builder == nil { try await checkImagesArePushed() }
         let nodes = pending.createsVolumes || options.expectedVersion != nil ? try await plannedNodes() : [:]
-        try await client.call {
-            try await pending.upload(for: spec.app, on: nodes, $0, progress: Self.report(to: progress))
+        storedSeeds = try await client.call {
+            try await pending.upload(
+                for: spec.app,
+                on: nodes,
+                onConflict: onConflict,
+                $0,
+                progress: Self.report(to: progress)
+            )
         }
         seeds = nil
     }

@@ -16,7 +16,7 @@ extension AppRestore {
         let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
         summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
             .map { "\(plan.name).\($0)" }
-        summary.changes = await serviceChanges + secretChanges + placementChanges()
+        summary.changes = await serviceChanges + secretChanges + placementChanges() + hostMounts.changes
         summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
         summary.warnings += await newerData()
         if saved == nil {
@@ -70,11 +70,17 @@ extension AppRestore {
             }
         }
         for volume in older.sorted(by: { $0.id < $1.id }) {
-            if plan.definition?.release.caughtUp.contains(volume.rewind ?? "") == true {
-                let work = current.describeWork(for: volume.id, lastUse: volume.lastUse)
+            if plan.reruns.isSuperset(of: current.dueServices(for: volume.status)) {
+                let work = current.describeWork(for: volume.status)
                 summary.changes += work.map { ["Runs again for \(volume.id): \($0)"] } ?? []
-            } else if let lag = current.describeLag(of: volume.id, lastUse: volume.lastUse) {
+            } else if let lag = current.describeLag(of: volume.status) {
                 summary.warnings.append("afterwards, \(lag)")
+            }
+            if current.isBehind(volume.status) {
+                summary.warnings.append(
+                    "a later version of \(plan.name) has migrated the data of volume \(volume.id), which version "
+                        + "\(current.release.id.number) may not be able to read"
+                )
             }
         }
         summary.offersCode =
@@ -88,7 +94,7 @@ extension AppRestore {
         let nodes = await apps.context.nodes()
         let reports = apps.context.cache.volumeReports(of: plan.name, nodes: nodes)
         return reports.filter { plan.volumes.contains($0.volume) }.flatMap { report in
-            report.others.filter { holder in
+            report.promotable.filter { holder in
                 let isRedundant = report.condition == .ready && holder.status.role == .copy
                 return !isRedundant && holder.status.updatedAt ?? .max > time
                     && nodes.availableIDs.contains(holder.node)
@@ -118,18 +124,20 @@ extension AppRestore {
 
     /// The places where the restored version would find data that the backup does not have.
     var dataLeftAsItIs: [String] {
-        let upgraded = (plan.definition?.pinned.services ?? []).filter {
-            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
-        }
         let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
             plan.definition?.app.services(using: $0).isEmpty == false
         }
-        return Set(used).subtracting(plan.volumes).union(plan.missing).sorted().map { "volume \($0)" }
-            + hostPaths(of: upgraded)
-    }
-
-    private func hostPaths(of services: [Service]) -> [String] {
-        Set(services.flatMap(\.dataMounts).filter { !$0.isReadOnly }.map { "host path \($0.normalSource)" }).sorted()
+        let upgraded: [Service] = (plan.definition?.pinned.services ?? []).filter {
+            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
+        }
+        // A backup of some volumes stands only for the services that got a new image. The plan warns about the rest.
+        let left: [VolumeID] = Set(used).subtracting(plan.volumes).union(plan.missing).sorted().filter { volume in
+            backup?.isOfSomeVolumes != true
+                || upgraded.contains {
+                    !$0.canOverlap && $0.volumes.contains { $0.name == volume.name && !$0.readOnly }
+                }
+        }
+        return left.map { "volume \($0)" }
     }
 
     private func describe(
@@ -147,8 +155,7 @@ extension AppRestore {
 
     /// The app's new group, and the ports that become public.
     private func placementChanges() async -> [String] {
-        guard !removesApp, var after = plan.definition ?? current else { return [] }
-        for (node, part) in plan.parts { after = after.moving(part.volumes.map(\.id), to: node) }
+        guard !removesApp, let after = movedApp else { return [] }
         let groups = after.groupChanges(since: current, among: await apps.context.nodes()).map { "\($0)." }
         return await groups + apps.context.portNotes(moving: current, to: after)
     }
@@ -211,6 +218,6 @@ extension AppRestore {
                 "\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead"
             )
         }
-        return lines + hostPaths(of: plan.definition?.app.services ?? []).map { "\($0) keeps its current data" }
+        return lines
     }
 }

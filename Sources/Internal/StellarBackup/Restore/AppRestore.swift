@@ -48,6 +48,7 @@ struct AppRestore: Sendable {
     var purpose = Purpose.restore
     /// The plan for backing up what this replaces.
     var undo = UndoBackup.Plan.skip(gaps: [])
+    var hostMounts: HostMountRestore = HostMountRestore()
 
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
@@ -56,14 +57,23 @@ struct AppRestore: Sendable {
     var isCopy: Bool { kind == .appCopy || isVolumeCopy }
     /// Whether this returns to a time when the app was not deployed.
     var removesApp: Bool { current != nil && saved != nil && saved?.desired == nil }
+    /// The app once its replicas have followed the restored volumes.
+    var movedApp: DesiredApp? {
+        plan.parts.reduce(plan.definition ?? current) { $0?.moving($1.value.volumes.map(\.id), to: $1.key) }
+    }
 
     // MARK: Checks
 
     /// Makes the checks that need no download.
     mutating func check(mayDiscard: Bool) async throws {
         try await checkTarget()
+        try plan.checkStaysAtSite()
+        try await planHostMounts()
         if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
         if let definition = plan.definition { try await apps.checkRestore(of: definition) }
+        if plan.definition == nil, let moved = movedApp, moved.assignment != current?.assignment {
+            try await apps.checkRestore(of: moved)
+        }
         if current?.restore != nil, !isCopy,
             let empty = Set(store.volumesAwaitingDumps(of: plan.name)).subtracting(plan.volumes).min()
         {
@@ -100,6 +110,10 @@ struct AppRestore: Sendable {
         }
         if let hold = latest?.restore, saved == nil, hold.source != source, purpose != .giveUp {
             throw StellarError(.failedPrecondition, hold.explanation)
+        }
+        // Anything but its own whole backup would start the site without some of its data.
+        if saved != nil, source != plan.name, let awaited = store.awaitedSite(of: plan.name) {
+            throw StellarError(.failedPrecondition, awaited.explanation)
         }
         if saved == nil, !isCopy { try latest?.checkNoUpdate(available: await apps.context.nodes().availableIDs) }
         guard isCopy, plan.definition == nil || latest?.restore?.source != source else { return }
@@ -178,6 +192,7 @@ struct AppRestore: Sendable {
             let roomy = Set(plan.parts.keys).subtracting(erasing)
             let previous = try await unchanged {
                 try await perform(.download, on: roomy)
+                try await performOnHostMounts(.download)
                 try await perform(.verify, on: erasing)
                 let previous = try await UndoBackup(before: self)
                 try await perform(.check, on: roomy)
@@ -200,9 +215,10 @@ struct AppRestore: Sendable {
         hold.undoBackup = previous?.id ?? current?.restore?.undoBackup
         hold.isUndo = purpose == .undo
         hold.postponed = plan.loaders
+        hold.hostPaths = hostMounts.names(isFilled: false)
         if !plan.dumpedServices.isEmpty { hold.settings = plan.definition?.release.app }
         let holdsApp = plan.definition != nil || current != nil && !isCopy
-        let wayBack = purpose == .giveUp ? nil : hold.undoBackup
+        let wayBack = purpose == .giveUp || previous?.isWhole == false ? nil : hold.undoBackup
         let advice =
             wayBack.map {
                 ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--at", $0))"
@@ -217,6 +233,11 @@ struct AppRestore: Sendable {
             if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
             if let previous, current != nil { try await saveLastWrites(in: previous) }
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
+            try await performOnHostMounts(.fill)
+            if hold.hostPaths != hostMounts.names(isFilled: true) {
+                hold.hostPaths = hostMounts.names(isFilled: true)
+                try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
+            }
             try await install()
             try await loadDumps(hold)
         } catch {
@@ -231,7 +252,11 @@ struct AppRestore: Sendable {
             let cause = StellarError(of: error)
             throw isHeld ? unfinished(because: cause, advice: advice) : notWorking(because: cause, advice: advice)
         }
+        if saved != nil, store.contains(plan.name, in: Tables.awaitedSites) {
+            try await write([Tables.awaitedSites.delete(plan.name)])
+        }
         if let wayBack { session.report(.with { $0.undoBackup = wayBack }) }
+        try reportHostMounts()
     }
 
     /// If this fails, going on is better than leaving the app stopped, as long as only the last writes depend on the trash.
@@ -355,6 +380,7 @@ struct AppRestore: Sendable {
         let task = RestoreData(app: plan.name, attempt: plan.attempt, action: .discard)
         try? await apps.withoutInterruption {
             for node in plan.parts.keys.sorted() { _ = try? await session.perform(task, on: node) }
+            try await performOnHostMounts(.discard)
         }
     }
 }

@@ -26,12 +26,13 @@ extension BackupSession {
             restore = try await self.restore(try RestoreNames(request), request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
-        restore.undo = await restore.planUndoBackup(obstacle: await obstacle)
-        if !isDryRun, !request.noBackup, case .skip(let gaps) = restore.undo, let gap = gaps.first {
-            throw StellarError(
-                .failedPrecondition,
-                "nothing was changed, because no backup can be made of \(gap). To restore anyway, add --no-backup"
-            )
+        if request.beforeDeploy { try restore.checkHostMountsGoBack() }
+        let (undo, unsaved): (UndoBackup.Plan, String?) = await restore.planUndoBackup(obstacle: await obstacle)
+        restore.undo = undo
+        if let unsaved, !request.noBackup {
+            let problem: String = "no backup can be made of \(unsaved). To restore anyway, add --no-backup"
+            guard isDryRun else { throw StellarError(.failedPrecondition, "nothing was changed, because \(problem)") }
+            restore.plan.warnings.append(problem)
         }
         var event = BackupEvent()
         event.plan = await restore.summary()
@@ -81,6 +82,7 @@ extension BackupSession {
     ) async throws {
         var restore = try await restore(.partOfCluster, ofApp: app, as: app, from: manifest, isPartial: false)
         restore.backup = backup
+        try await followData(in: &restore)
         try await restore.check(mayDiscard: false)
         (restore.plan.warnings + restore.plan.missingWarnings).forEach(warn)
         try await restore.run()
@@ -92,7 +94,8 @@ extension BackupSession {
         planned: ChosenBackup?
     ) async throws -> AppRestore {
         let current = await context.apps.commands.latest(names.target?.app ?? names.name)
-        let selection = request.undo ? try undoBackup(of: current, named: names.app, planned: request.at) : request.at
+        let selection =
+            request.undo ? try await undoBackup(of: current, named: names.app, planned: request.at) : request.at
         guard let at = request.beforeDeploy ? current?.deployBackup : selection else {
             throw StellarError(
                 .notFound,
@@ -105,12 +108,15 @@ extension BackupSession {
         let chosen =
             if let planned {
                 planned
+            } else if names.volume == nil, let awaited = try await awaitedBackup(of: names.app, at: at) {
+                awaited
             } else {
                 try await chooseBackup(for: names, at: at, isDeployed: current != nil, followingRenamesIn: app)
             }
+        if request.undo { try await checkUndoIsWhole(chosen, of: names.app) }
         let (backup, manifest) = (chosen.backup, chosen.manifest)
         var restore: AppRestore
-        if let subject = backup.beforeRestore, VolumeID(subject) != nil,
+        if let subject = backup.beforeRestore, VolumeID(subject) != nil, !request.withCode,
             request.undo || request.newName.isEmpty && [names.app, subject].contains(names.name)
         {
             restore = try await self.restore(volumesOf: manifest, after: subject, in: names.app, current: current)
@@ -128,7 +134,7 @@ extension BackupSession {
                 from: manifest,
                 isPartial: isPartial || !backup.missing.isEmpty && backup.beforeRestore != nil
             )
-            if isPartial {
+            if isPartial, !request.beforeDeploy {
                 restore.plan.warnings.append(
                     "this backup does not have all of \(names.app), so its parts may not fit together"
                 )
@@ -136,6 +142,7 @@ extension BackupSession {
             // This was made before a restore brought a removed app back.
             if backup.beforeRestore != nil { restore.saved = try SavedApp(names.app, in: manifest) }
         }
+        restore.backup = backup
         if request.beforeDeploy, let place = restore.dataLeftAsItIs.first {
             throw StellarError(
                 .failedPrecondition,
@@ -143,31 +150,10 @@ extension BackupSession {
                     + "\(Remedy("backups", "restore", names.app, "--at", backup.id))"
             )
         }
-        restore.backup = backup
         restore.purpose = backup.id == restore.current?.restore?.undoBackup ? .giveUp : request.undo ? .undo : .restore
-        if restore.saved == nil { try followData(in: &restore) }
+        try await followData(in: &restore)
         restore.plan.warnings += chosen.skipped
         return restore
-    }
-
-    /// Plans to run the steps again that older data lacks, for a restore that keeps the app's release.
-    private func followData(in restore: inout AppRestore) throws {
-        let then = restore.isCopy ? nil : restore.manifest?.state.desiredApp(named: restore.plan.name)
-        restore.plan.rewindVolumes(to: then)
-        guard let current = restore.current?.withOwnSettings, !restore.isCopy else { return }
-        if !current.release.heldServices.isEmpty {
-            if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
-            restore.plan.retrySteps(of: current, primaries: context.apps.context.store.primaries(of: current.name))
-        }
-        let (due, volumes) = (restore.plan.dueServices(of: current), restore.plan.volumes)
-        // Only a deploy has the project's files, and only a command may start a stopped service or finish a failed deploy.
-        guard !due.isEmpty, restore.backup?.beforeRestore == nil,
-            (restore.plan.definition ?? current).release.stop == nil,
-            current.rollout == nil || current.restore != nil,
-            !due.contains(where: { current.isTurnedOff($0.name) || volumes.contains(where: $0.seeds) })
-        else { return }
-        if restore.plan.definition == nil { try keepSettings(of: current, in: &restore.plan, loading: []) }
-        restore.plan.rerun(due)
     }
 
     /// Restores a volume with the release and secrets of its time. The other volumes stay as they are.
@@ -190,12 +176,13 @@ extension BackupSession {
     /// The id of the backup that undoes an app's last restore.
     ///
     /// - Parameter planned: the id that the user has confirmed, or empty.
-    private func undoBackup(of current: DesiredApp?, named app: String, planned: String) throws -> String {
+    private func undoBackup(of current: DesiredApp?, named app: String, planned: String) async throws -> String {
         let hold = current?.restore.flatMap { $0.isUndo ? nil : $0 }
         guard let id = hold == nil ? current?.undoBackup : hold?.undoBackup else {
+            let diverged: String = await adviceOnDivergedData(of: app).map { "\($0). " }.joined()
             throw StellarError(
                 .notFound,
-                "\(app) has no restore to undo, or no backup was made before it. To go back to a backup: "
+                "\(app) has no restore to undo, or no backup was made before it. \(diverged)To go back to a backup: "
                     + "\(Remedy("backups", "restore", app, "--at", "ID")) (see: \(Remedy("backups", "list", app)))"
                     + (current?.restore == nil ? "" : ". To give up, and remove the app: \(Remedy("rm", app))")
             )
@@ -232,6 +219,7 @@ extension BackupSession {
         }
         for backup in candidates.reversed() {
             guard backup.apps.contains(app) || !backup.isComplete && backup.scope ?? app == app else { continue }
+            if backup.isOfSomeVolumes, names.volume == nil, backup.id != at { continue }
             let manifest = try await repository.manifest(of: backup)
             var volumes = manifest.savedVolumes.filter { $0.app == app }
             if let volume = names.volume, backup.beforeRestore == nil,
@@ -296,7 +284,7 @@ extension BackupSession {
         let intact = reports.filter {
             isPartial ? $0.condition != .deleted : $0.condition == .ready && input.homes[$0.volume] != nil
         }
-        var plan = RestorePlan(for: name, attempt: context.randomNumber(), input: input, policy: context.policy)
+        var plan = try await newPlan(for: name, from: app, in: manifest, input: input)
         try plan.add(
             saved,
             replacing: current,
@@ -315,15 +303,16 @@ extension BackupSession {
         from manifest: BackupManifest,
         current: DesiredApp?
     ) async throws -> AppRestore {
-        let advice = "restore the whole app: \(Remedy("backups", "restore", volume.app))"
+        let whole: [String] = ["backups", "restore", volume.app] + (target == volume ? [] : ["--as", "NAME"])
+        let advice = "restore the whole app: \(Remedy(arguments: whole))"
         let input = try await context.placementInput(restoring: current?.app ?? App(name: target.app))
+        var plan = try await newPlan(for: target.app, from: volume.app, in: manifest, input: input)
         if let lost = current?.volumes(tiedTo: target).first(where: { $0 != target && input.homes[$0] == nil }) {
             throw StellarError(
                 .failedPrecondition,
                 "volume \(target) must share a node with \(lost), which is unavailable; \(advice)"
             )
         }
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
         let saved = manifest.formerID(of: volume, in: current?.app) ?? volume
         if saved != volume { plan.warnings.append("volume \(volume) was named \(saved) at the time of this backup") }
         let files = manifest.volumes.first { $0.status.volume == saved }
@@ -337,7 +326,6 @@ extension BackupSession {
             throw StellarError(
                 .failedPrecondition,
                 "the backup has volume \(volume) as a dump, which only its own service can load; \(advice)"
-                    + (target == volume ? "" : " --as NAME")
             )
         }
         var restore = AppRestore(
@@ -359,7 +347,7 @@ extension BackupSession {
         current: DesiredApp?
     ) async throws -> AppRestore {
         let input = try await context.placementInput(restoring: current?.app ?? App(name: app))
-        var plan = RestorePlan(for: app, attempt: context.randomNumber(), input: input, policy: context.policy)
+        var plan = try await newPlan(for: app, from: app, in: manifest, input: input)
         if let current, current.restore?.settings != nil { try keepSettings(of: current, in: &plan, loading: []) }
         for volume in manifest.volumes where volume.status.volume.app == app {
             try plan.add(volume, as: volume.status.volume, in: current)
@@ -370,7 +358,7 @@ extension BackupSession {
     }
 
     /// Plans to restart the app as it is deployed.
-    private func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
+    func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
         let finished = current.finishedServices(status: context.apps.context.store.status)
         try plan.add(dumps, to: current.withOwnSettings, replacing: current, finished: finished)
     }
@@ -422,7 +410,7 @@ private struct SavedParts {
 
 extension DesiredApp {
     /// The app with the host names and ports that an interrupted restore has taken away.
-    fileprivate var withOwnSettings: DesiredApp {
+    var withOwnSettings: DesiredApp {
         var own = self
         own.release.app = restore?.settings ?? release.app
         return own

@@ -8,6 +8,8 @@ struct SavedApp: Sendable {
     var desired: DesiredApp?
     var volumes: [SavedVolume] = []
     var dumps: [SavedDump] = []
+    /// The host paths that a restore can fill.
+    var hostPaths: [String] = []
     /// The one-off services that had run to completion.
     var finished: Set<String> = []
     var files: [Table<NestedKey<String>, StoredFile>.Row] = []
@@ -46,11 +48,12 @@ extension SavedApp {
         guard desired?.restore == nil else {
             throw StellarError(
                 .failedPrecondition,
-                "this backup was made during a restore of \(app); choose an earlier one with --at"
+                "this backup was made during a restore of \(app); choose an earlier one (see: \(Remedy("backups", "list")))"
             )
         }
         volumes = manifest.volumes.filter { $0.status.volume.app == app }
         dumps = (manifest.dumps + manifest.spareDumps).filter { $0.replica.app == app }
+        hostPaths = desired.map(manifest.savedHostMounts) ?? []
         finished =
             desired?.finishedServices {
                 entry(NestedKey($1, $0), in: Tables.replicas).flatMap(Tables.replicas.row)?.value

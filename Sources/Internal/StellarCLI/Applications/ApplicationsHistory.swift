@@ -78,8 +78,9 @@ struct ApplicationsRollback: AppVerb {
             Without a version, the app returns to the latest earlier version that worked, and a second rollback goes \
             further back. During a deploy, a rollback without a version cancels the deploy.
 
-            Data stays as it is, so sctl asks first if a newer version may have migrated it. --with-data restores the \
-            backup made for the last deploy (see 'sctl deploy --backup'), and discards the writes since then.
+            A rollback runs only the migrations that the data lacks, and undoes none. So sctl asks first if a newer \
+            version may have migrated the data. --with-data restores the backup made for the last deploy (see \
+            'sctl deploy --backup'), and discards the writes since then.
 
             EXAMPLES:
               sctl rollback shop    # Roll back to the previous version
@@ -109,10 +110,14 @@ struct ApplicationsRollback: AppVerb {
 
     @Flag(help: "Also return the data and secrets to their state before the last deploy. Needs the admin role.")
     var withData = false
+    @OptionGroup var replacement: ReplacementOptions
     @Flag(name: .shortAndLong, help: "Do not ask before running on data that may be migrated, or before --with-data.")
     var yes = false
 
     func validate() throws {
+        guard withData || !replacement.noBackup && !replacement.discardCurrent else {
+            throw ValidationError("--no-backup and --discard-current need --with-data")
+        }
         guard !withData || version == nil else {
             throw ValidationError(
                 "--with-data undoes only the last deploy; to go further back, use \(Remedy("backups", "restore", "--at"))"
@@ -133,7 +138,7 @@ struct ApplicationsRollback: AppVerb {
         guard !withData else {
             return try await restore(
                 name,
-                RestoreOptions(source: .beforeLastDeploy),
+                replacement.options(from: .beforeLastDeploy),
                 with: client,
                 isConfirmed: yes,
                 isDryRun: dry.dryRun

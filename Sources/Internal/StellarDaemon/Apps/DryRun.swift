@@ -32,11 +32,13 @@ extension Orchestrator {
         var change = ChangeRequest(try AppCommand(deploying: spec, keeping: inactive, for: request), by: requester)
         change.files = try request.uploadedFiles()
         change.secrets.values = request.secrets.mapValues(Array.init)
+        change.seeds = try request.storedSeeds.map { try StoredSeed($0, of: spec.app) }
         change.pulls = ImagePulls(
             keepsDigests: request.keepDigests,
             services: Set(request.pull.filter { Name.problem(with: $0) == nil })
         )
         change.allowsEmptyVolumes = request.allowEmptyVolumes
+        change.allowsSplitData = request.allowSplitData
         change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
         change.backsUp = request.hasBackup ? request.backup : nil
         guard let provenance = Provenance(request.provenance) else {
@@ -52,22 +54,29 @@ extension Orchestrator {
 
     /// Builds the request for a rollback or its dry run.
     func change(for request: ApplicationRollbackRequest, by requester: Requester) async throws -> ChangeRequest {
-        let command = try await commands.rollbackCommand(for: request.name, to: request.version)
-        var change = ChangeRequest(command, by: requester)
+        var change: ChangeRequest =
+            if request.deploy.isEmpty || !request.version.isEmpty {
+                ChangeRequest(try await commands.rollbackCommand(for: request.name, to: request.version), by: requester)
+            } else {
+                try await commands.request(undoing: request.deploy, of: request.name, by: requester)
+            }
         change.allowsEmptyVolumes = request.allowEmptyVolumes
         change.allowsMigratedData = request.allowMigratedData
         change.watchesStartup = true
         return change
     }
 
+    /// Builds the request for a scale or its dry run.
+    func change(for request: ApplicationScaleRequest, by requester: Requester) -> ChangeRequest {
+        let command: AppCommand = .scale(request.name, replicas: Int(clamping: request.replicas))
+        var change: ChangeRequest = ChangeRequest(command, by: requester)
+        change.allowsSplitData = request.allowSplitData
+        return change
+    }
+
     private func change(for request: ApplicationPlanRequest, by requester: Requester) async throws -> ChangeRequest {
         if request.hasCreate { return try await change(for: request.create, by: requester) { _ in } }
-        if request.hasScale {
-            return ChangeRequest(
-                .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas)),
-                by: requester
-            )
-        }
+        if request.hasScale { return change(for: request.scale, by: requester) }
         if request.hasDelete { return ChangeRequest(.delete(request.delete.name), by: requester) }
         if request.hasRollback { return try await change(for: request.rollback, by: requester) }
         throw AppError(.invalidArgument, "the plan request must contain a create, scale, delete or rollback command")
@@ -76,8 +85,11 @@ extension Orchestrator {
     /// Describes what a command would do, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest, by requester: Requester) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
+        var planned: ChangeRequest = try await change(for: request, by: requester)
+        // The response reports a split, so that the client can ask about it.
+        planned.allowsSplitData = true
         let preview = try await commands.dryRun(
-            change(for: request, by: requester),
+            planned,
             emptySecrets: Set(request.emptySecrets),
             isBeforeImport: request.beforeImport
         )
@@ -86,7 +98,7 @@ extension Orchestrator {
         response.steps =
             preview.preStartSteps
             + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app), policy: context.policy)
-        if let reason = preview.backupReason {
+        if let reason = preview.backup?.reason {
             response.steps.insert(
                 .with { ($0.replica, $0.action, $0.note) = (app, "run", "a backup, \(reason)") },
                 at: 0
@@ -94,6 +106,8 @@ extension Orchestrator {
         }
         response.warnings = preview.warnings
         response.migrationRisk = preview.migrationRisk ?? ""
+        let splits: [DataSplit] = preview.dataSplits(by: planned.command, catalog: context.cache.volumeCatalog(of: app))
+        response.splitData = splits.map { split in .with { ($0.name, $0.message) = (split.name, split.message) } }
         response.changes = preview.changes
         response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
         response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }
@@ -116,6 +130,26 @@ extension Orchestrator {
             }
         }
         return response
+    }
+}
+
+extension StoredSeed {
+    fileprivate init(_ message: ApplicationStoredSeed, of app: App) throws {
+        let id: VolumeID = VolumeID(app: app.name, name: message.volume)
+        guard let digest = app.seededVolumes[id]?.seed.nonEmpty, let image = ImageReference(message.image),
+            image.owner == app.name, image.digest != nil
+        else {
+            throw AppError(
+                .invalidArgument,
+                "a stored seed must name a volume of the spec that has a seed, and an image of the app with its digest"
+            )
+        }
+        self.init(volume: id, digest: digest, image: image.description, manifestSize: message.manifestSize)
+        untracked = UntrackedFiles(rawValue: message.untracked)
+        onConflict = Resolution(rawValue: message.onConflict)
+        guard untracked?.rawValue ?? "" == message.untracked, onConflict?.rawValue ?? "" == message.onConflict else {
+            throw AppError(.invalidArgument, "the stored seed of volume \(id) has an unknown untracked or on_conflict")
+        }
     }
 }
 

@@ -111,6 +111,9 @@ package final class ImageKeeper: PullSettings {
         }
         specs += cache.apps.values.flatMap(\.releases).flatMap(\.specs)
         for app in specs { usage.add(app) }
+        for seed in cache.apps.values.flatMap({ $0.rollout?.seeds ?? [] }) {
+            usage.add(seed.image, app: seed.volume.app)
+        }
         return usage
     }
 
@@ -273,6 +276,11 @@ package final class ImageKeeper: PullSettings {
             if try await runtime.imageDisk()?.isTight(forLayers: 0) == true {
                 let names = Set(images.map(\.name))
                 images += try await expendableImages(withSizes: true).filter { !names.contains($0.name) }
+            }
+            if let listed = Set(request.listed).nonEmpty {
+                images = images.filter { image in
+                    ImageReference(image.name).map { listed.contains("\($0.unpinned)@\(image.digest)") } == true
+                }
             }
         } else {
             images = try await runtime.images().filter {

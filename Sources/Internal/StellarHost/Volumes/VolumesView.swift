@@ -25,12 +25,20 @@ package struct VolumesView: Sendable {
         let catalog = cache.volumeCatalog(of: desired.app.name)
         let holders = Dictionary(grouping: cache.store.volumes(of: desired.app.name), by: \.id)
         let available = nodes.availableIDs
+        let site: SiteNodes? = cache.site(of: desired.app.name, among: nodes)
         var problems: [ContainerID: [String]] = [:]
         for (replica, volumes) in users {
             // A volume without any claim is about to get one.
             let found = volumes.filter { !catalog.claims(of: $0).isEmpty }.compactMap {
-                VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: cache.store)
-                    .problem(now: now)
+                VolumeReport(
+                    $0,
+                    catalog: catalog,
+                    holders: holders[$0] ?? [],
+                    available: available,
+                    store: cache.store,
+                    site: site
+                )
+                .problem(now: now)
             }
             if !found.isEmpty { problems[replica] = found }
         }
@@ -87,8 +95,7 @@ package struct VolumesView: Sendable {
         var warnings = report.warnings(standby: desired?.standby(of: report.volume), now: now)
         if let desired, desired.restore == nil,
             let status = report.holders.map(\.status).first(where: { $0.isPrimary(under: report.primary) }),
-            !desired.dueServices(for: status).isEmpty,
-            let lag = desired.describeLag(of: report.volume, lastUse: status.lastUse)
+            desired.rollout == nil, let lag = desired.describeLag(of: status)
         {
             warnings.append(lag)
         }

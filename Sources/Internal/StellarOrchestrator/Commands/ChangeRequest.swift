@@ -7,12 +7,16 @@ package struct ChangeRequest: Sendable {
     package let requester: Requester
     /// The content of the spec's files, by digest. Content that the app already has may be left out.
     package var files: [String: [UInt8]] = [:]
-    /// The values of secrets that a deploy uploads. A dry run uses only their names.
+    /// The values of secrets that a deploy uploads. A dry run may have only their names.
     package var secrets = SecretInput()
+    /// The project's files for volumes whose nodes the client could not reach.
+    package var seeds: [StoredSeed] = []
     /// Which image tags a deploy looks up again.
     package var pulls = ImagePulls()
     /// Lets a replica start on a new volume although an existing one is no longer used.
     package var allowsEmptyVolumes = false
+    /// Lets the replicas of a service get separate copies of its data; see ``DataSplit``.
+    package var allowsSplitData: Bool = false
     /// Lets a rollback start an earlier release on data that may have been migrated.
     package var allowsMigratedData = false
     /// Refuses the command unless the app is at this version; 0 if it must not exist.

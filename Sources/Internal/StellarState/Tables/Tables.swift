@@ -34,7 +34,7 @@ package enum Tables {
         imageUpdates.layout, alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout,
         crashLoops.layout, serverErrors.layout,
         backupSettings.layout, backupOutcomes.layout, generatedBackupPassword.layout,
-        retirements.layout, reinstatements.layout, backupPreferences.layout,
+        retirements.layout, reinstatements.layout, backupPreferences.layout, awaitedSites.layout,
     ]
 
     // MARK: Apps
@@ -83,7 +83,7 @@ package enum Tables {
     /// A random text for each app that changes when a secret is deleted, so that the secret is not generated again.
     package static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
 
-    /// The secrets that were removed together with their app's volumes, by app, name and time of the removal.
+    /// The values of removed secrets, by app, name and time of the removal.
     package static let secretTrash = Table<NestedKey<String>, SecretValue>(
         bucket: StoreBucket.secrets,
         prefix: "trash/",
@@ -112,8 +112,8 @@ package enum Tables {
 
     // MARK: Nodes
 
-    /// Each node's hardware. A tombstone here means that the node was forgotten.
-    package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("capacity/", isCached: true)
+    /// Each node's hardware and feature level. A tombstone here means that the node was forgotten.
+    package static let nodeInfo: Table<String, NodeInfo> = nodeTable("capacity/", isCached: true)
     package static let nodeTunnels: Table<String, TunnelStatus> = nodeTable("tunnel/")
     package static let nodeGroups: Table<String, NodeGroupRecord> = nodeTable("group/", isCached: true)
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
@@ -254,6 +254,11 @@ package enum Tables {
     /// Saved before a repository is created with it, so that a setup that fails later can be repeated.
     package static let generatedBackupPassword: Table<SingleKey, String> = backupTable("generated-password")
     package static let clusterRestore: Table<SingleKey, ClusterRestoreStatus> = backupTable("cluster-restore")
+    /// By app. Read it with `awaitedSite(of:)`, because a record can outlast the wait.
+    package static let awaitedSites: Table<String, AwaitedSite> = backupTable(
+        "awaited-sites/",
+        rebuild: .fromChosenBackup
+    )
     /// By the node that found the record. Other nodes that it applies to need not reach the storage themselves.
     package static let retirements: Table<String, FoundRetirement> = backupTable("retirements/")
     /// The backup location whose ``retirements`` an admin has overruled, by node.
