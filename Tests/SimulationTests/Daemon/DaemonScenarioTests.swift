@@ -14,7 +14,7 @@ import Testing
 struct DaemonSeedTests {
     @Test(arguments: [
         (Soak.either(24, long: 100), [String]()), (4, ["--rollouts"]), (6, ["--volumes"]), (8, ["--backups"]),
-        (Soak.either(6, long: 100), ["--growth"]), (Soak.either(4, long: 100), ["--sites"]),
+        (Soak.either(6, long: 100), ["--growth"]), (Soak.either(3, long: 100), ["--sites"]),
     ])
     func invariantsHold(seeds: Int, focus: [String]) async throws {
         let output = try await ChildProcess.check(

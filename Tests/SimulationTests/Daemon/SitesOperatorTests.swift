@@ -1,9 +1,11 @@
+import StellarTestKit
 import Testing
 
 @testable import StellarSimulator
 
 /// Sequences at sites that a few random seeds would miss. The model checks each step, and in the end every site comes back.
-@Suite struct SitesOperatorTests {
+@Suite(.tags(.full))
+struct SitesOperatorTests {
     private static let upgrade = SiteAction.deploy([.schema, .webImage])
 
     @Test(arguments: [nil, "data"]) func anOfflineSiteIsNotRestoredElsewhere(volume: String?) async throws {

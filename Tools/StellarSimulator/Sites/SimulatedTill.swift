@@ -26,7 +26,9 @@ enum SimulatedTill: CaseIterable {
         web.process.args = ["serve"] + (code.defect == .server ? ["exit", "1", "after", "1"] : [])
         web.dependsOn = ["db": .started]
 
-        let migration: [String] = ["migrate", "to-\(code.schema)", "exit", code.defect == .migration ? "1" : "0", "after", "1"]
+        let migration: [String] = [
+            "migrate", "to-\(code.schema)", "exit", code.defect == .migration ? "1" : "0", "after", "1",
+        ]
         var jobs: [Service] = []
         switch self {
         case .step: web.preStart = [PreStartStep(command: migration)]

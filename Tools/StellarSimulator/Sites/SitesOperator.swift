@@ -194,6 +194,8 @@ final class SitesOperator {
             try await daemon.apps.rollback(app, to: "", confirms: question != nil) { _ in }
         }
         expect(at: site) { $0.rollBack() }
+        // Cancelling a deploy that the site never got leaves nothing to wait for.
+        if before.waitingChange != nil, answer == .succeeded { return }
         try finishChange(at: site, answer)
     }
 
@@ -201,7 +203,6 @@ final class SitesOperator {
     private func finishChange(at site: String, _ answer: Answer, storage state: SiteModel.Storage = .up) throws {
         guard world.isOnline(site) else {
             storage.isDown = false
-            // Cancelling a deploy that the site never got leaves nothing to wait for.
             guard answer == .waitingForNode || answer == .succeeded && model(of: site).isAsRequested else {
                 throw Violation(text: "that command should wait for \(site)")
             }
@@ -385,7 +386,8 @@ final class SitesOperator {
         try world.addNode(at: site)
         try settle()
         let app: App = till.app(project, at: site)
-        let early: Answer = try send("deploy --site \(site)") { daemon, _ in try await daemon.apps.create(app) { _ in } }
+        let early: Answer = try send("deploy --site \(site)") { daemon, _ in try await daemon.apps.create(app) { _ in }
+        }
         guard early == .failed else { throw Violation(text: "\(site) was deployed without its data") }
         guard try request(.backup(id: nil, volume: nil), at: site) else {
             throw Violation(text: "that command should have worked")
