@@ -52,6 +52,17 @@ struct SitesOperatorTests {
         ])
     }
 
+    @Test func aWaitingSecretSurvivesADeployThatStops() async throws {
+        try await check(
+            [
+                .disconnect("paris", .link), .setSecret("paris"),
+                .deploy([.schema, .databaseImage], broken: ["paris": .migration]), .reconnect("paris"),
+                .redeploy("paris"),
+            ],
+            till: .job
+        )
+    }
+
     @Test func anUndoReturnsAllOfTheDataOrIsRefused() async throws {
         try await check([.setSecret("berlin"), .restoreOnSpareNode("berlin"), .restore("berlin", .undo)])
     }

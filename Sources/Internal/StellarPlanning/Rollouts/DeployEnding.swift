@@ -320,6 +320,8 @@ extension DesiredApp {
             {
                 service = source.pinned.service(named: name) ?? service
             }
+            // The base has the values that the deploy has only inherited from an unfinished change of a secret.
+            if let base = rollout?.base, base.id == source.id { service.pinSecrets(to: base.app.secretVersions) }
             mixed.images[service.image] = source.images[service.image]
             mixed.app.services.append(service)
             mixed.inherit(name, from: source)
