@@ -63,6 +63,10 @@ struct SitesOperatorTests {
         )
     }
 
+    @Test func aRollbackAsksIfOnlyTheCommandOfAMigrationHasChanged() async throws {
+        try await check([.deploy([.schema]), .rollBack("paris")])
+    }
+
     @Test func anUndoReturnsAllOfTheDataOrIsRefused() async throws {
         try await check([.setSecret("berlin"), .restoreOnSpareNode("berlin"), .restore("berlin", .undo)])
     }

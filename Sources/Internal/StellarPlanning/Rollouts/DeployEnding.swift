@@ -347,7 +347,8 @@ extension DesiredApp {
     /// Why the data may no longer fit an earlier release, as a clause for the user; nil if nothing suggests that.
     func migrationRisk(returningTo old: Release) -> (service: String, reason: String)? {
         let upgraded = release.upgradedReplicas.sorted { $0.key < $1.key }.map(\.value)
-        for service in release.servicesThatMayMigrate(since: old) + upgraded {
+        for service in release.servicesThatMayMigrate(since: old) + upgraded + release.servicesWithOtherSteps(than: old)
+        {
             let stage = rollout?.stages[service.name]
             guard stage == nil || stage?.run != nil || stage?.steps.count != service.deployRuns.count else { continue }
             let id = "\(name).\(service.name)"
@@ -417,6 +418,17 @@ extension Release {
                 ?? before.services.first { app.service(named: $0.name) == nil && $0.sharesFolders(with: service) }
             return service.update.onFailure != .rollback
                 && (earlier.map { !$0.hasCode(of: service) } ?? !service.deployRuns.isEmpty)
+        }
+    }
+
+    /// The services whose job or `pre_start` steps have other commands than in an earlier release. A command can hold a whole migration.
+    fileprivate func servicesWithOtherSteps(than old: Release) -> [Service] {
+        func commands(of service: Service?) -> [[String]] {
+            service?.deployRuns.map { $0.process.command + $0.process.args } ?? []
+        }
+        return pinned.services.filter {
+            app.hasData && $0.update.onFailure != .rollback && !$0.deployRuns.isEmpty
+                && commands(of: $0) != commands(of: old.app.service(named: $0.name))
         }
     }
 }
