@@ -67,6 +67,16 @@ struct SitesOperatorTests {
         try await check([.deploy([.schema]), .rollBack("paris")])
     }
 
+    @Test(arguments: SimulatedTill.allCases) func aNewSecretRunsNoOldMigration(till: SimulatedTill) async throws {
+        try await check(
+            [
+                .deploy([.schema], broken: ["paris": .server]), .setSecret("paris"), .rollBack("berlin"),
+                .setSecret("berlin"),
+            ],
+            till: till
+        )
+    }
+
     @Test func anUndoReturnsAllOfTheDataOrIsRefused() async throws {
         try await check([.setSecret("berlin"), .restoreOnSpareNode("berlin"), .restore("berlin", .undo)])
     }

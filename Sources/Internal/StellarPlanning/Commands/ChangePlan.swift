@@ -41,6 +41,8 @@ package struct ChangePlan: Sendable {
         let due: Set<String>? = (command.isRollback ? before : nil).map {
             after.servicesToCatchUp(with: inputs.volumes, after: $0, extent: command.extent)
         }
+        // A new secret keeps the code, which may be older than the data.
+        let skipped: Set<String> = command.scope == .sequel ? before?.outgrownServices(in: inputs.volumes) ?? [] : []
         // An unfinished deploy may have stored the same files.
         let seeded: [VolumeID: Volume] = spec.seededVolumes
         let inherited: [StoredSeed] = (before?.rollout?.seeds ?? []).filter { old in
@@ -50,6 +52,7 @@ package struct ChangePlan: Sendable {
             from: running,
             inputs.placement,
             rollingBackWith: due,
+            skipping: skipped,
             extent: command.extent,
             backup: backup,
             seeds: inherited + inputs.seeds

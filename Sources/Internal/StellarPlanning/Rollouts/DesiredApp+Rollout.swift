@@ -8,12 +8,14 @@ extension DesiredApp {
     ///
     /// - Parameters:
     ///   - due: for `sctl rollback`, the only services whose `pre_start` steps or jobs run; nil for any other command.
+    ///   - skipped: the services whose steps must not run.
     ///   - backup: the backup before the deploy. The rollout makes it if the command cannot.
     ///   - seeds: the files that the rollout must deliver first.
     func firstBatch(
         from previous: DesiredApp?,
         _ input: PlacementInput,
         rollingBackWith due: Set<String>? = nil,
+        skipping skipped: Set<String> = [],
         extent: DeployExtent = DeployExtent(),
         backup: DeployBackup? = nil,
         seeds: [StoredSeed] = []
@@ -23,10 +25,11 @@ extension DesiredApp {
         let phase: Rollout.Phase = isFirst ? .starting : .updating(Rollout.Update(isRollback: due != nil))
         let started = previous.map { rollout(from: $0, phase) } ?? self
         func batch(holdsAll: Bool) throws -> DesiredApp {
-            try started.staged(after: previous, phase, extent: extent, only: due, holdsAll: holdsAll).nextBatch(
-                input,
-                isFirst: true
-            )
+            try started.staged(after: previous, phase, extent: extent, only: due, skipping: skipped, holdsAll: holdsAll)
+                .nextBatch(
+                    input,
+                    isFirst: true
+                )
         }
         let available: Set<String> = input.cordoned.union(input.nodes.map(\.id))
         var first = try batch(holdsAll: false)

@@ -9,6 +9,7 @@ extension DesiredApp {
     /// - Parameters:
     ///   - due: for `sctl rollback`, the services whose steps the data lacks. The other steps of an older release must not run
     ///     again.
+    ///   - skipped: the services whose steps must not run.
     ///   - holdsAll: whether every changed service gets a stage, so that nothing changes until a driver says so.
     /// - Precondition: `self` is the result of ``rollout(from:_:)``.
     func staged(
@@ -16,6 +17,7 @@ extension DesiredApp {
         _ phase: Rollout.Phase,
         extent: DeployExtent,
         only due: Set<String>?,
+        skipping skipped: Set<String>,
         holdsAll: Bool
     ) -> DesiredApp {
         let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
@@ -28,7 +30,7 @@ extension DesiredApp {
             let isNew = !started.contains(service.name) || old?.job != nil && service.job == nil
             guard !isSame || isNew || unfinished != nil || rollout?.isChanging(service.name) == true else { continue }
             var stage = Rollout.Stage(isNew: isNew, steps: [])
-            let runsSteps: Bool = due?.contains(service.name) ?? true
+            let runsSteps: Bool = due?.contains(service.name) ?? !skipped.contains(service.name)
             if runsSteps, isSame, let unfinished {
                 // The same deploy was interrupted. Keep its progress, so that a step that is running does not run twice.
                 stage.steps = unfinished.steps
@@ -40,7 +42,7 @@ extension DesiredApp {
             changed[service.name] = stage
         }
         // A job prepares each new version of the services that wait for it, even if the job itself is unchanged.
-        for name in awaitedJobs where changed[name]?.steps.isEmpty ?? true {
+        for name in awaitedJobs.subtracting(skipped) where changed[name]?.steps.isEmpty ?? true {
             changed[name, default: Rollout.Stage(isNew: false, steps: [])].steps = [0]
         }
         let hasSteps = changed.values.contains { !$0.steps.isEmpty }

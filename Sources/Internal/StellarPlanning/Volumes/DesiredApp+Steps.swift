@@ -91,6 +91,14 @@ extension DesiredApp {
         steps(neededIn: status.volume).contains { status.steps?.isAhead(of: $0.step) == true }
     }
 
+    /// The services whose steps must not run again, because newer code has migrated the data since.
+    func outgrownServices(in volumes: [VolumeStatus]) -> Set<String> {
+        let outgrown: [String] = volumes.map(inspecting).flatMap { status in
+            steps(neededIn: status.volume).filter { status.steps?.hasOutgrown($0.step) == true }.map(\.service)
+        }
+        return Set(outgrown)
+    }
+
     /// Whether the data lacks project files, which only a deploy can bring.
     package func lacksFiles(_ status: VolumeStatus) -> Bool {
         let seed: StepLog.Step? = release.app.seededVolumes[status.volume].map { StepLog.Step(seed: $0.seed) }

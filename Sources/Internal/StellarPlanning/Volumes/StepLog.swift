@@ -46,6 +46,11 @@ package struct StepLog: Sendable, Hashable, Codable {
         return newest > own
     }
 
+    /// Whether newer code has run a step on the data, even if its deploy then failed.
+    func hasOutgrown(_ step: Step) -> Bool {
+        isAhead(of: step) || steps.drop { $0.hash != step.hash }.dropFirst().contains { $0.generation == nil }
+    }
+
     /// Adds steps. One that is there already keeps its generation, because it has not become newer by running again.
     package mutating func add(_ new: [Step]) {
         for step in new {
