@@ -145,13 +145,14 @@ struct CutOffAppTests {
             }
             try await expectEqual(reconnect(nodes)?.failure?.ending, .rolledBack)
             let values = site.host.containers.values.filter(\.isRunning).map {
-                site.apps.context.store.secret(
+                hub.apps.context.store.secret(
                     "key",
                     version: $0.service.secretVersions["key"] ?? "",
                     of: "shop-berlin"
                 )
             }
-            #expect(tags(on: site) == ["1"] && values.map { $0?.bytes } == [[isInherited ? 2 : 1]])
+            expectEqual(tags(on: site), ["1"])
+            expectEqual(values.map { $0?.bytes }, [[isInherited ? 2 : 1]])
         }
     }
 }

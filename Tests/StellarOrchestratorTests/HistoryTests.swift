@@ -120,7 +120,7 @@ struct HistoryTests {
             for version in 1...2 { try await node.apps.create(app(version)) { _ in } }
             var restored = try node.reconciler.cache.current.desired("demo")
             let history = AppHistory(of: "demo", in: node.store)
-            try await node.store.write(history.record(&restored, replacing: nil, node: "n1", time: 0))
+            try await node.store.write(history.record(&restored, from: .backup, replacing: nil, node: "n1", time: 0))
             #expect(restored.release.id.number == 3 && restored.release.parent?.number == 1)
             try await node.apps.rollback("demo", to: "") { _ in }
             try expectEqual(environment(nodes), ["VERSION=1"])

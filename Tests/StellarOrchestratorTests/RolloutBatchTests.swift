@@ -1,4 +1,5 @@
 import StellarCore
+import StellarStore
 import StellarTestKit
 import Testing
 
@@ -232,7 +233,8 @@ import Testing
         let error = #expect(throws: AppError.self) { try firstBatch(of: large("v2"), from: before, input) }
         #expect(error?.code == .invalidArgument && error?.message.contains("`sctl stop shop`") == true)
         // The advice works, and a rollback is never refused.
-        let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 0, isRestricted: false)
+        var inputs = AppCommand.Inputs(digests: [:], placement: input, now: 0, isRestricted: false)
+        inputs.stamp = .init(rawValue: 1)
         let stopped = try #require(try AppCommand.stop("shop").apply(to: before, with: inputs))
         try expectEqual(firstBatch(of: large("v2"), from: stopped, input).release.app, large("v2"))
         let back = AppCommand.rollback(Release(app: large("v0")))

@@ -61,13 +61,13 @@ struct OwnImageBackupTests {
             )
             try await expectEqual(
                 run("echo $(get schema) $(get row) $(sctl exec own.cache cat /cache/row)"),
-                "1 kept later"
+                "1 kept later\n"
             )
 
             // A storage outage blocks no hotfix.
             let hotfix = try await run("mv \(location) \(location).gone; echo 3 > web/version; sctl deploy")
             #expect(hotfix.contains("its backup failed"), "\(hotfix)")
-            try await expectEqual(run("get schema"), "3")
+            try await expectEqual(run("get schema"), "3\n")
         }
     }
 }

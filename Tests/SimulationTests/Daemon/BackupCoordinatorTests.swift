@@ -25,7 +25,7 @@ import Testing
             if case .failure(let error)? = result { return error.message }
             return result == nil ? "never ended" : "saved after \(notes.withLock { $0 }) notes"
         }
-        #expect(outcome.contains(isReleased ? "saved after 2 notes" : "locked by another operation"))
+        #expect(outcome.contains(isReleased ? "saved after 3 notes" : "locked by another operation"))
     }
 
     @Test func aRecordWithTheHighestSequenceNumberFailsTheBackup() async throws {

@@ -52,14 +52,16 @@ import Testing
 
     @Test func aRollbackAfterARestoreGoesFurtherBack() async throws {
         try await Shop.with { shop in
+            shop.readsSchema = false
             try shop.deploy(2)
-            try shop.backUp()
             try shop.deploy(3)
+            try shop.backUp()
+            try shop.deploy(4)
             try shop.restore { $0.name = "shop" }
-            #expect(shop.schema == 2 && shop.answers == ["v2"])
+            #expect(shop.schema == 3 && shop.answers == ["v3"])
             let runs = shop.migrations
             try shop.rollBack()
-            #expect(shop.answers == ["v1"] && shop.migrations == runs && !shop.isBehind)
+            #expect(shop.answers == ["v2"] && shop.migrations == runs && !shop.isBehind)
         }
     }
 

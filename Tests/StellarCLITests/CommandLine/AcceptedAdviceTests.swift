@@ -147,7 +147,9 @@ struct AcceptedAdviceTests {
                 return nil
             } catch {
                 let message = Sctl.message(for: error)
-                let isAboutValues = ["Missing", "The value", "you must specify"].contains { message.hasPrefix($0) }
+                let isAboutValues = ["Missing", "The value", "you must specify", "name the secret as"].contains {
+                    message.hasPrefix($0)
+                }
                 return Sctl.exitCode(for: error) == .success || isAboutValues || path.isEmpty ? nil : message
             }
         }

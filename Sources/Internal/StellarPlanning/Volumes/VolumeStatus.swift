@@ -20,7 +20,9 @@ package struct VolumeStatus: StoredValue {
         /// nil until the node has looked.
         package var hasWritten: Bool?
 
-        package init(since: Int64) { self.since = since }
+        package init(since: Int64) {
+            self.since = since
+        }
     }
 
     /// The last release that was deployed with the data.
