@@ -226,10 +226,23 @@ final class Trial {
             if defect == .crashes {
                 _ = cluster.run(within: .seconds(60), every: .milliseconds(50)) { heldSince != nil }
             }
+            // Likewise, begin at the start of the old worker's longest wait for a restart.
+            if defect == .oneWayOther, command == .restore {
+                cluster.run(for: .seconds(120))
+                wasDowngraded = false
+                _ = cluster.run(within: .seconds(600), every: .milliseconds(250)) { wasDowngraded }
+            }
             answers = []
             wasDowngraded = false
             visit()
+            // The old worker exits as soon as it starts, and not at the next visit, which `start` may or may not wait for.
+            if defect == .oneWayOther, command == .stopStart { cluster.onStart = { _, _, _ in self.useData() } }
             succeeded = try perform(command)
+            // It may also be restarted once more before a deploy replaces it.
+            if defect == .oneWayOther, command == .deploy { wasDowngraded = false }
+            if defect == .oneWayOther, command == .restore {
+                _ = cluster.run(within: .seconds(600), every: .seconds(1)) { processes.values.contains("worker1") }
+            }
         }
         cluster.run(for: .seconds(command == .nothing ? 45 : 5))
         // Watch for longer than a crashing process lives, so that its restart delay makes no difference.

@@ -120,7 +120,7 @@ enum FailedDeployTables {
         oneWay500   restore   ok    -           v1        db1 web1 worker1 (restored)
         oneWayOther nothing   fails -           v2        db1 web2 (schema 2, DOWNGRADED)
         oneWayOther scale     ok    -           v2        db1 web2 web2 web2 (schema 2, DOWNGRADED)
-        oneWayOther stopStart ok    down        v2        db1 web2 (schema 2, DOWNGRADED)
+        oneWayOther stopStart fails down        v2        db1 web2 (schema 2, DOWNGRADED)
         oneWayOther rollback  fails -           v2        db1 web2 (schema 2, DOWNGRADED)
         oneWayOther deploy    ok    -           v3        db1 web3 worker3 (schema 2)
         oneWayOther remove    ok    -           v2        db1 web2 (schema 2)
