@@ -8,6 +8,13 @@ import Testing
 @testable import StellarCLI
 
 struct BackupVerbTests {
+    @Test func aListOfSeveralSitesHasEachOfThem() {
+        var backup = BackupInfo()
+        backup.apps = ["shop", "till-berlin", "till-rome"]
+        let selected = BackupsList.selection(of: ["till-berlin", "till-rome"], from: backup)
+        #expect(selected?.apps == ["till-berlin", "till-rome"])
+    }
+
     @Test(arguments: [["backups", "restore", "shop"], ["rollback", "shop", "--with-data"]], [false, true])
     func onlyNoBackupSkipsTheBackupOfARestore(command: [String], isSkipped: Bool) async throws {
         try await ScriptedDaemon.with { daemon in

@@ -31,9 +31,10 @@ struct BackupsList: Verb {
         var filter = self
         try await withOneConnection { client in
             try await list(name.map { [$0] } ?? [], in: scope, resolve: { try await $0.backupEntry($1, for: .app) }) {
-                filter.name = $0.first
+                names in
+                filter.name = names.count == 1 ? names[0] : nil
                 response = try await withClient(limit: nil) { try await $0.backups.list() }
-                response.backups = response.backups.compactMap(filter.selection)
+                response.backups = response.backups.compactMap { Self.selection(of: names, from: $0) }
                 guard let name = filter.name, response.backups.isEmpty else { return }
                 guard !name.contains(":") else {
                     throw Failure(
@@ -61,22 +62,26 @@ struct BackupsList: Verb {
         for warning in response.warnings { console.warn(warning) }
     }
 
-    /// The entries of a backup that concern `name`; nil if there are none.
-    private func selection(from backup: BackupInfo) -> BackupInfo? {
-        guard let name, name != backup.id else { return backup }
+    /// The entries of a backup that concern these names; nil if there are none.
+    static func selection(of names: [String], from backup: BackupInfo) -> BackupInfo? {
+        guard !names.isEmpty, !names.contains(backup.id) else { return backup }
         // A note also has ordinary words and file names, which may equal an app's name.
         func mentions(_ note: String) -> Bool {
             ["volume", "dump", "host path", "app", "image", "of", "and"].contains { label in
-                [" ", "."].contains { (end: String) in " \(note) ".contains(" \(label) \(name)\(end)") }
+                names.contains { name in
+                    [" ", "."].contains { (end: String) in " \(note) ".contains(" \(label) \(name)\(end)") }
+                }
             }
         }
         var selected = backup
-        selected.apps = backup.apps.filter { $0 == name.prefix { $0 != "." } }
-        selected.parts = backup.parts.filter { $0.name == name || $0.name.hasPrefix("\(name).") }
+        selected.apps = backup.apps.filter { app in names.contains { app == $0.prefix { $0 != "." } } }
+        selected.parts = backup.parts.filter { part in
+            names.contains { part.name == $0 || part.name.hasPrefix("\($0).") }
+        }
         selected.missing = backup.missing.filter(mentions)
         selected.omitted = backup.omitted.filter(mentions)
         let isEmpty = selected.parts.isEmpty && selected.missing.isEmpty && selected.omitted.isEmpty
-        return isEmpty && !backup.apps.contains(name) ? nil : selected
+        return isEmpty && !backup.apps.contains(where: names.contains) ? nil : selected
     }
 
     private func overview(of backups: [BackupInfo]) -> String {
