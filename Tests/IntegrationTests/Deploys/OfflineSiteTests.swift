@@ -126,6 +126,21 @@ struct OfflineSiteTests {
         }
     }
 
+    @Test func aHostDirectoryIsRestoredOnlyAtItsSite() async throws {
+        try await withSite { lab in
+            let path = "\(lab.site.directory)/media"
+            try await lab.run(
+                #"sed -i 's|"./config:/config"|&, "\#(path):/media"|' compose.yaml; deploys 0 succeeded --allow privileges"#
+            )
+            try await lab.hub.sctl("backups", "setup", "\(lab.hub.directory)/offsite", "--schedule", distantSchedule)
+            try await lab.hub.sctl("backups", "run")
+            try await lab.site.unplug()
+            try await lab.hub.sees([(lab.site, "dead")])
+            let source = "\(lab.site.name):\(path)"
+            try await lab.hub.refuses("backups", "restore", source, "--as", "other.media", saying: "the site berlin")
+        }
+    }
+
     @Test func aChangedSecretIsADeployOfItsOwn() async throws {
         try await withSite { lab in
             try await lab.run(

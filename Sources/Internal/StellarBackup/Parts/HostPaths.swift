@@ -74,7 +74,8 @@ extension BackupSession {
         let (catalog, candidates) = try await candidates(at: request.at)
         guard let index = candidates.lastIndex(where: { $0.hostPaths[source] != nil }),
             case let backup = candidates[index],
-            let saved = try await repository.manifest(of: backup).hostPaths.first(where: { $0.source == source })
+            case let manifest = try await repository.manifest(of: backup),
+            let saved = manifest.hostPaths.first(where: { $0.source == source })
         else {
             throw StellarError(.notFound, "there is no such backup of \(source) (see: \(Remedy("backups", "list")))")
         }
@@ -85,7 +86,7 @@ extension BackupSession {
         status.needsAdmin = true
         let current = await context.apps.commands.latest(target.app)
         let input = try await context.placementInput(restoring: App(name: target.app))
-        var plan = RestorePlan(for: target.app, attempt: context.randomNumber(), input: input, policy: context.policy)
+        var plan = try await newPlan(for: target.app, from: saved.app ?? target.app, in: manifest, input: input)
         try plan.add(SavedVolume(status: status, snapshot: saved.snapshot, size: saved.size), as: target, in: current)
         plan.warnings += candidates[(index + 1)...].filter { $0.scope == nil }.map {
             "the newer \($0.title) lacks \(source)"
