@@ -101,7 +101,8 @@ struct ClientExampleProgramTests {
         try await expectEqual(client.events(of: "shop").first { $0.type == .command }?.fields["command"], "deploy")
         await #expect(throws: StellarError.self) { try await client.readEvents(LogQuery(names: ["nope"])) { _ in } }
         try await client.generateSecret("shop.other")
-        try await client.deleteSecret("shop.other")
+        await #expect(throws: StellarError.self) { try await client.deleteSecret("shop.other") }
+        try await client.deleteSecret("shop.other", allowingGeneratedSecret: true)
         try await expectEqual(client.secrets(of: "shop").items.map(\.name), ["shop.token"])
 
         let job = #"{"name": "dump", "image": "\#(app.services[0].image)", "process": {"args": ["true"]}, "job": {}}"#
