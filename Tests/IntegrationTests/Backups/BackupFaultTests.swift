@@ -35,7 +35,8 @@ struct BackupFaultTests {
                "update": {"min_healthy_time": "0s"},
                "process": {"args": ["sleep", "1000"], "env": ["VERSION=\(version)"]}}]}
             """
-        try await node.sctl("deploy", "-f", node.file("shop.json", text))
+        // The deploy's own backup would wait for the one that the test holds.
+        try await node.sctl("deploy", "--no-backup", "-f", node.file("shop.json", text))
     }
 
     /// An app with one volume on each node.
