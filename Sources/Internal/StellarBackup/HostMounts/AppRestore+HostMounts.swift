@@ -3,7 +3,7 @@ import StellarOrchestrator
 import StellarState
 import StellarStore
 
-/// What a restore does with an app's host paths.
+/// The plan for restoring an app's host paths.
 struct HostMountRestore: Sendable {
     /// The work of each node.
     fileprivate var parts: [String: RestoreHostMounts] = [:]
@@ -189,9 +189,7 @@ extension AppRestore {
 
     /// Throws if a service would go back to an older image while a host path keeps the data of the newer one.
     func checkHostMountsGoBack() throws {
-        let upgraded: [Service] = (plan.definition?.pinned.services ?? []).filter {
-            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
-        }
+        let upgraded: [Service] = servicesWithOtherImages
         guard let mount = upgraded.flatMap(\.hostMounts).first(where: { !hostMounts.restores($0.path) }) else { return }
         let id: String = backup?.id ?? "ID"
         let isSaved: Bool = manifest?.hostPaths.contains { $0.source.path == mount.path } == true

@@ -122,14 +122,19 @@ extension AppRestore {
         }
     }
 
+    /// The services whose image the restore changes.
+    var servicesWithOtherImages: [Service] {
+        (plan.definition?.pinned.services ?? []).filter {
+            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
+        }
+    }
+
     /// The places where the restored version would find data that the backup does not have.
     var dataLeftAsItIs: [String] {
         let used = catalog.claims.filter(\.hasData).map(\.volume).filter {
             plan.definition?.app.services(using: $0).isEmpty == false
         }
-        let upgraded: [Service] = (plan.definition?.pinned.services ?? []).filter {
-            current?.pinned.service(named: $0.name)?.hasImage(of: $0) == false
-        }
+        let upgraded: [Service] = servicesWithOtherImages
         // A backup of some volumes stands only for the services that got a new image. The plan warns about the rest.
         let left: [VolumeID] = Set(used).subtracting(plan.volumes).union(plan.missing).sorted().filter { volume in
             backup?.isOfSomeVolumes != true
