@@ -159,6 +159,11 @@ extension BackupCatalog.Backup {
 
 extension ClusterState {
     var volumesWithData: Set<VolumeID> {
-        Set(VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)).claims.filter(\.hasData).map(\.volume))
+        Set(volumeCatalog.claims.filter(\.hasData).map(\.volume))
     }
+}
+
+extension ClusterState {
+    /// The claims of all volumes at the time of the backup.
+    var volumeCatalog: VolumeCatalog { VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)) }
 }

@@ -83,7 +83,7 @@ extension AppRestore {
 extension ClusterState {
     /// The status that a volume had when a dump was saved in its place.
     fileprivate func status(ofDumped volume: VolumeID) -> VolumeStatus {
-        let claim: VolumeClaim? = VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)).primary(of: volume)
+        let claim: VolumeClaim? = volumeCatalog.primary(of: volume)
         return rows(in: Tables.volumes).map(\.value).first { $0.isPrimary(under: claim) } ?? VolumeStatus(blank: volume)
     }
 }

@@ -81,7 +81,7 @@ extension ClusterState {
     /// The site that an app's data belonged to; nil if it had none.
     fileprivate func site(of app: String) -> String? {
         if let desired = desiredApp(named: app) { return desired.app.homeSite }
-        let homes: [VolumeID: String] = VolumeCatalog(rows(in: Tables.volumeClaims).map(\.value)).homes
+        let homes: [VolumeID: String] = volumeCatalog.homes
         let labels: [Labels] = homes.filter { $0.key.app == app }.values.map(assignedLabels)
         return awaitedSite(of: app)?.site ?? Site.name(ofRemoved: app, on: labels)
     }

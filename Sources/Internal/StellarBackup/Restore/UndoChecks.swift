@@ -5,7 +5,7 @@ import StellarState
 extension BackupSession {
     /// Throws if an undo would combine the earlier settings and secrets with the data that the restore has left.
     func checkUndoIsWhole(_ chosen: ChosenBackup, of app: String) async throws {
-        let before: VolumeCatalog = VolumeCatalog(chosen.manifest.state.rows(in: Tables.volumeClaims).map(\.value))
+        let before: VolumeCatalog = chosen.manifest.state.volumeCatalog
         let now: VolumeCatalog = context.apps.context.cache.volumeCatalog(of: app)
         let lacking: [VolumeID] = before.volumes.filter { volume in
             guard chosen.backup.missing.contains(where: { $0.hasPrefix(UndoBackup.gap(of: volume)) }) else {
