@@ -9,7 +9,7 @@ package struct VolumeAliases: Sendable {
     /// Their mounts as they would be without the common name.
     private(set) var mounts: [(service: String, volume: Volume)] = []
 
-    /// Adds the mounts of an app in which the volumes are still apart. Those of one replica cannot be shared.
+    /// Records where the app mounts these volumes before they are joined. Per-replica volumes are never joined.
     mutating func findMounts(in app: App) {
         mounts = app.services.flatMap { service in
             service.volumes.filter { volumes.contains($0.name) && $0.scope != .replica }.map { (service.name, $0) }

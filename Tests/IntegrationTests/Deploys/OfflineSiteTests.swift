@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// What waits for a site while its link is down. Every check reads what the site serves.
+/// Tests deploys and restores while a site's link is down.
 @Suite(
     .tags(.full, .checksData),
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox),

@@ -5,7 +5,7 @@ import StellarSystem
 import Synchronization
 
 extension OrchestratorContext {
-    /// What decides whether a deploy backs up the app first; nil if it does not in any case.
+    /// The rule for the backup before a deploy; nil if the deploy makes no backup in any case.
     ///
     /// - Parameter choice: true for `--backup`, and false for `--no-backup`.
     func backupRule(for app: String, choice: Bool?, by requester: Requester) throws -> DeployBackup.Rule? {

@@ -219,7 +219,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
 
     /// Computes the app's state after the command.
     ///
-    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:rollingBackWith:extent:backup:seeds:)``.
+    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:rollingBackWith:skipping:extent:backup:seeds:)``.
     ///
     /// - Returns: nil if the app is deleted.
     /// - Throws: ``AppError`` if the command does not fit the current state, or a replica cannot be placed.

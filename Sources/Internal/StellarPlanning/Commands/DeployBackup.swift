@@ -2,7 +2,7 @@ package import StellarCore
 
 /// The backup that a deploy makes before new code can migrate the app's data.
 package struct DeployBackup: Sendable, Hashable, Codable {
-    /// What decides whether a deploy makes a backup.
+    /// Decides whether a deploy makes a backup.
     package struct Rule: Sendable {
         /// Whether the user has asked for a backup.
         var isRequested: Bool

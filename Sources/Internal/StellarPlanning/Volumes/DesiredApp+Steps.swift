@@ -15,7 +15,7 @@ extension DesiredApp {
         lastUse.map { $0.code != use(of: volume).code } ?? true
     }
 
-    /// What a volume records when a service's job or `pre_start` steps have succeeded; nil if it has none.
+    /// The log entry for a service's job or `pre_start` steps; nil if the service has neither.
     package func step(of service: String) -> StepLog.Step? { release.pinned.service(named: service)?.step }
 
     /// The services that mount a volume, and those that use it through them. A step without dependencies may use any service.

@@ -213,7 +213,7 @@ extension InodeHandle {
 }
 
 extension Set<String> {
-    /// Those of the relative paths that start with a name, without it.
+    /// Keeps the paths whose first component is `name`, and removes that component.
     fileprivate func relative(to name: InodeHandle.Name) -> Set<String> {
         let matching: Set<String> = filter { $0.pathParts.first?.utf8CString.elementsEqual(name) == true }
         return Set(matching.map { $0.pathParts.dropFirst().joined(separator: "/") })
