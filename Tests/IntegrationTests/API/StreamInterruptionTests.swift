@@ -13,7 +13,8 @@ struct StreamInterruptionTests {
             let script = "httpd -p 80 -h /data; i=0; while :; do echo $((i += 1)); usleep 100000; done"
             let app = shellApp("talk", image, script, #", "volumes": ["data:/data"]"#)
             try await host.sctl("apps", "create", "-f", host.file("talk.json", app))
-            try await host.sctl("exec", "talk", "--", "sh", "-c", "head -c 20000000 /dev/zero > /data/big")
+            // An export would store zeros as a hole.
+            try await host.sctl("exec", "talk", "--", "sh", "-c", "head -c 20000000 /dev/urandom > /data/big")
             // With job control (-m), a command in the background does not ignore Ctrl-C.
             let start = """
                 set -m; cd $(mktemp -d -p \(host.directory)); trap 'kill -9 $(jobs -p) 2> /dev/null' EXIT

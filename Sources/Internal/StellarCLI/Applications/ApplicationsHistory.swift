@@ -78,7 +78,7 @@ struct ApplicationsRollback: AppVerb {
             Without a version, the app returns to the latest earlier version that worked, and a second rollback goes \
             further back. During a deploy, a rollback without a version cancels the deploy.
 
-            A rollback runs only the migrations that the data lacks, and undoes none. So sctl asks first if a newer \
+            A rollback runs only the migrations that the data lacks, and undoes none. So you are asked first if a newer \
             version may have migrated the data. --with-data restores the backup made for the last deploy (see \
             'sctl deploy --backup'), and discards the writes since then.
 
