@@ -12,6 +12,11 @@ struct SitesOperatorTests {
         try await check([.disconnect("paris", .link), .restore("paris", .backup(id: nil, volume: volume))])
     }
 
+    @Test(arguments: [[], [SiteAction.backUp]])
+    func aSecondClusterRestoreBringsBackASiteThatWasStillWaiting(between: [SiteAction]) async throws {
+        try await check([.restoreCluster(at: nil)] + between + [.restoreCluster(at: "paris")])
+    }
+
     @Test(arguments: [nil, "paris"]) func aClusterRestoreKeepsEachSiteForItsOwnNodes(first: String?) async throws {
         try await check([
             Self.upgrade, .backUp, .restoreCluster(at: first), .backUp, .rebuild("berlin"), .rollBack("berlin"),

@@ -353,8 +353,6 @@ final class SitesOperator {
 
     private func restoreCluster(at first: String?) throws {
         let history: [String] = terminal.history + ["all nodes are lost"]
-        // A site that was already waiting for a node is left to its own restore, even if it has the new node.
-        let restored: String? = first.flatMap { world.nodes(at: $0).isEmpty ? nil : $0 }
         end(world.cluster)
         world = SimulatedSites(world.cluster.successor())
         terminal.history = history
@@ -373,7 +371,7 @@ final class SitesOperator {
         terminal.history += advice.map { "    \($0)" }
         let remedies: [[String]] = advice.flatMap(Remedy.all).map(\.arguments)
         for site in sites {
-            guard remedies.contains(["backups", "restore", SimulatedTill.app(at: site)]) == (site != restored) else {
+            guard remedies.contains(["backups", "restore", SimulatedTill.app(at: site)]) == (site != first) else {
                 throw Violation(
                     text: "the result should name the restore of each site that it leaves out, and no other"
                 )
@@ -383,16 +381,11 @@ final class SitesOperator {
             }
             models[site] = model(of: site).rebuilt(from: target)
         }
-        guard let first else { return }
-        if restored == nil { try restoreAwaited(first) } else { try compare(first, with: world.facts(at: first)) }
+        if let first { try compare(first, with: world.facts(at: first)) }
     }
 
     private func rebuild(_ site: String) throws {
         try world.addNode(at: site)
-        try restoreAwaited(site)
-    }
-
-    private func restoreAwaited(_ site: String) throws {
         try settle()
         let app: App = till.app(project, at: site)
         let early: Answer = try send("deploy --site \(site)") { daemon, _ in try await daemon.apps.create(app) { _ in }

@@ -79,7 +79,7 @@ private struct ClusterRestore {
         let sequence = max(status.sequence, backup.sequence &+ 1)
         status.sequence = sequence
         let candidates = catalog.sources(for: backup, selection: status.selection, before: sequence)
-        var sources = try await sources(among: candidates, chosen: backup, manifest: manifest)
+        var sources = try await sources(among: candidates, chosen: backup, manifest: manifest, catalog: catalog)
         if earlier == nil { status.keptVolumes = try await volumesToKeep(in: manifest.state) }
         for index in sources.indices { sources[index].leaveOut(status.keptVolumes) }
         if earlier == nil { try await keepOwnSite(in: manifest.state) }
@@ -152,7 +152,8 @@ private struct ClusterRestore {
     private func sources(
         among candidates: [BackupCatalog.Backup],
         chosen: BackupCatalog.Backup,
-        manifest: BackupManifest
+        manifest: BackupManifest,
+        catalog: BackupCatalog
     ) async throws -> [AppSource] {
         let newer = candidates.prefix { $0.id != chosen.id }
         let apps = (manifest.state.appsToRestore(adding: chosen.apps) + newer.compactMap(\.scope)).firstDistinct(.max)
@@ -170,7 +171,11 @@ private struct ClusterRestore {
                 session.warn("skipping \(backup.title), which cannot be read: \(error.message)")
             }
         }
-        return apps.compactMap { sources[$0] }
+        let awaited: [AppSource] = try await session.sources(awaitedIn: manifest.state, catalog: catalog)
+        for source in awaited where sources[source.app]?.manifest.state.desiredApp(named: source.app) == nil {
+            sources[source.app] = source
+        }
+        return (apps + awaited.map(\.app)).firstDistinct(.max).compactMap { sources[$0] }
     }
 
     /// Takes out the apps whose sites have no node in this cluster, and returns their records.

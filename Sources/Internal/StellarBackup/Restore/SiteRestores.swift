@@ -37,13 +37,37 @@ extension BackupSession {
         }
         let (catalog, named): (BackupCatalog, [BackupCatalog.Backup]) = try await candidates(at: awaited.backup)
         guard let backup = named.first else { return nil }
+        let source: AppSource = try await source(of: app, from: backup, in: catalog)
+        let notes: [String] = source.warnings + [source.loss, source.unfinishedDeploy].compactMap(\.self)
+        return ChosenBackup(backup: source.backup, manifest: source.manifest, skipped: notes)
+    }
+
+    /// The sources of the apps that were still waiting for their sites in `state`, which therefore lacks them.
+    func sources(awaitedIn state: ClusterState, catalog: BackupCatalog) async throws -> [AppSource] {
+        var sources: [AppSource] = []
+        for awaited in state.rows(in: Tables.awaitedSites).map(\.value)
+        where state.desiredApp(named: awaited.app) == nil {
+            guard let backup = catalog.backups.first(where: { $0.id == awaited.backup }) else { continue }
+            do {
+                sources.append(try await source(of: awaited.app, from: backup, in: catalog))
+            } catch let error as StellarError where !error.isOutage {
+                warn("cannot read the backups of \(awaited.app): \(error.message)")
+            }
+        }
+        return sources
+    }
+
+    private func source(
+        of app: String,
+        from backup: BackupCatalog.Backup,
+        in catalog: BackupCatalog
+    ) async throws -> AppSource {
         var source: AppSource = AppSource(of: app, in: backup, manifest: try await repository.manifest(of: backup))
         for older in catalog.sources(for: backup, selection: backup.id, before: .min).dropFirst()
         where source.wants(older) {
             source.add(older, manifest: try await repository.manifest(of: older))
         }
-        let notes: [String] = source.warnings + [source.loss, source.unfinishedDeploy].compactMap(\.self)
-        return ChosenBackup(backup: source.backup, manifest: source.manifest, skipped: notes)
+        return source
     }
 }
 
