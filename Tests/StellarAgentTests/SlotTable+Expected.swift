@@ -162,7 +162,7 @@ extension SlotTable {
         observing + timer: observing [waiting]: nothing
         observing + healthy: observing [waiting]: nothing
         observing + failed: failed [failed]: report [1] failed, resolve [1] failed
-        observing + stopping: failed [failed]: resolve [1] failed
+        observing + stopping: failed [waiting]: resolve [1] failed
         observing + runs: running [running]: report [1] running, publish, resolve [1] ok
         observing + stopped: beginning [creating]: begin
         observing + other form: checkingImage [waiting]: checkImage
@@ -185,7 +185,7 @@ extension SlotTable {
         observing after running + timer: observing [running]: nothing
         observing after running + healthy: observing [running]: nothing
         observing after running + failed: failed [failed]: log didNotRun
-        observing after running + stopping: failed [failed]: nothing
+        observing after running + stopping: failed [waiting]: nothing
         observing after running + runs: running [running]: publish
         observing after running + stopped: beginning [creating]: begin
         observing after running + nothing: checkingImage [running]: checkImage
@@ -206,7 +206,7 @@ extension SlotTable {
         checkingImage + timer: checkingImage [waiting]: nothing
         checkingImage + healthy: checkingImage [waiting]: nothing
         checkingImage + failed: failed [failed]: report [1] failed, resolve [1] failed
-        checkingImage + stopping: failed [failed]: resolve [1] failed
+        checkingImage + stopping: failed [waiting]: resolve [1] failed
         checkingImage + image: beginning [creating]: begin
         checkingImage + no image: pulling [pulling]: pull
         pulling + same record: pulling [pulling]: nothing
@@ -227,7 +227,7 @@ extension SlotTable {
         pulling + healthy: pulling [pulling]: nothing
         pulling + done: beginning [creating]: begin
         pulling + failed: failed [failed]: report [1] failed, resolve [1] failed
-        pulling + stopping: failed [failed]: resolve [1] failed
+        pulling + stopping: failed [waiting]: resolve [1] failed
         clearing + same record: clearing [creating]: nothing
         clearing + changed record: clearing [waiting]: nothing
         clearing + no record: clearing [creating]: nothing
@@ -246,7 +246,7 @@ extension SlotTable {
         clearing + healthy: clearing [creating]: nothing
         clearing + done: beginning [creating]: begin
         clearing + failed: failed [failed]: report [1] failed, resolve [1] failed
-        clearing + stopping: failed [failed]: resolve [1] failed
+        clearing + stopping: failed [waiting]: resolve [1] failed
         beginning + same record: beginning [creating]: nothing
         beginning + changed record: beginning [waiting]: nothing
         beginning + no record: beginning [creating]: nothing
@@ -265,7 +265,7 @@ extension SlotTable {
         beginning + healthy: beginning [creating]: nothing
         beginning + done: starting [creating]: start
         beginning + failed: failed [failed]: report [1] failed, resolve [1] failed
-        beginning + stopping: failed [failed]: resolve [1] failed
+        beginning + stopping: failed [waiting]: resolve [1] failed
         starting + same record: starting [creating]: nothing
         starting + changed record: starting [waiting]: nothing
         starting + no record: starting [creating]: nothing
@@ -283,7 +283,7 @@ extension SlotTable {
         starting + timer: starting [creating]: nothing
         starting + healthy: starting [creating]: nothing
         starting + failed: undoing [failed]: withdraw, remove
-        starting + stopping: failed [failed]: resolve [1] failed
+        starting + stopping: failed [waiting]: resolve [1] failed
         starting + started: finishing [creating]: finish
         starting + ended: finishingEnded [creating]: finish
         starting + job done: finishing [creating]: finish
@@ -305,7 +305,7 @@ extension SlotTable {
         finishing + healthy: finishing [creating]: nothing
         finishing + done: running [running]: publish, resolve [1] ok
         finishing + failed: undoing [failed]: withdraw, remove
-        finishing + stopping: failed [failed]: resolve [1] failed
+        finishing + stopping: failed [waiting]: resolve [1] failed
         finishingEnded + same record: finishingEnded [creating]: nothing
         finishingEnded + changed record: finishingEnded [waiting]: nothing
         finishingEnded + no record: finishingEnded [creating]: nothing
@@ -324,7 +324,7 @@ extension SlotTable {
         finishingEnded + healthy: finishingEnded [creating]: nothing
         finishingEnded + done: backingOff [restarting]: withdraw, log processEnded, timer 1 in 1.0 seconds, report [1] failed, resolve [1] failed
         finishingEnded + failed: failed [failed]: report [1] failed, resolve [1] failed
-        finishingEnded + stopping: failed [failed]: resolve [1] failed
+        finishingEnded + stopping: failed [waiting]: resolve [1] failed
         undoing + same record: undoing [failed]: nothing
         undoing + changed record: undoing [waiting]: nothing
         undoing + no record: undoing [failed]: nothing
@@ -343,7 +343,7 @@ extension SlotTable {
         undoing + healthy: undoing [failed]: nothing
         undoing + done: finishingUndone [failed]: finish
         undoing + failed: failed [failed]: log notUndone, report [1] failed, resolve [1] failed
-        undoing + stopping: failed [failed]: resolve [1] failed
+        undoing + stopping: failed [waiting]: resolve [1] failed
         finishingUndone + same record: finishingUndone [failed]: nothing
         finishingUndone + changed record: finishingUndone [waiting]: nothing
         finishingUndone + no record: finishingUndone [failed]: nothing
@@ -362,7 +362,7 @@ extension SlotTable {
         finishingUndone + healthy: finishingUndone [failed]: nothing
         finishingUndone + done: failed [failed]: report [1] failed, resolve [1] failed
         finishingUndone + failed: failed [failed]: log notUndone, report [1] failed, resolve [1] failed
-        finishingUndone + stopping: failed [failed]: resolve [1] failed
+        finishingUndone + stopping: failed [waiting]: resolve [1] failed
         beginningRestart + same record: beginningRestart [running]: nothing
         beginningRestart + changed record: beginningRestart [waiting]: nothing
         beginningRestart + no record: beginningRestart [running]: nothing
@@ -381,7 +381,7 @@ extension SlotTable {
         beginningRestart + healthy: beginningRestart [running]: nothing
         beginningRestart + done: stopping [starting]: withdraw, report [1] restarting, stop
         beginningRestart + failed: running [running]: report [1] failed, resolve [1] failed
-        beginningRestart + stopping: failed [failed]: resolve [1] failed
+        beginningRestart + stopping: failed [waiting]: resolve [1] failed
         stopping + same record: stopping [starting]: nothing
         stopping + changed record: stopping [waiting]: nothing
         stopping + no record: stopping [starting]: nothing
@@ -400,7 +400,7 @@ extension SlotTable {
         stopping + healthy: stopping [starting]: nothing
         stopping + done: observing [starting]: observe
         stopping + failed: abandoningRestart [starting]: finish
-        stopping + stopping: failed [failed]: resolve [1] failed
+        stopping + stopping: failed [waiting]: resolve [1] failed
         abandoningRestart + same record: abandoningRestart [starting]: nothing
         abandoningRestart + changed record: abandoningRestart [waiting]: nothing
         abandoningRestart + no record: abandoningRestart [starting]: nothing
@@ -419,7 +419,7 @@ extension SlotTable {
         abandoningRestart + healthy: abandoningRestart [starting]: nothing
         abandoningRestart + done: failed [failed]: report [1] failed, resolve [1] failed
         abandoningRestart + failed: failed [failed]: report [1] failed, resolve [1] failed
-        abandoningRestart + stopping: failed [failed]: resolve [1] failed
+        abandoningRestart + stopping: failed [waiting]: resolve [1] failed
         removing + same record: removing [waiting]: nothing
         removing + changed record: removing [waiting]: nothing
         removing + no record: removing [deleting]: nothing

@@ -394,7 +394,8 @@ extension SlotMachine {
     /// Abandons the current activity and fails all waiting requests, because the daemon is shutting down. The journaled
     /// operation is finished when the daemon starts again.
     private mutating func halt(_ failure: SlotFailure, _ activity: Activity) -> [SlotEffect] {
-        if desired != nil { show(.failed, failure.reason) }
+        // A status of `failed` would outlast this daemon, and roll back a deploy.
+        if desired != nil { show(.waiting) }
         state = .idle(.failed)
         return resolve(activity.tokens + activity.next.tokens + activity.next.removalTokens, failure)
     }
