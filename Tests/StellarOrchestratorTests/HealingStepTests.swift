@@ -179,6 +179,11 @@ struct HealingStepTests {
         #expect(absences.absence(of: "a", now: start + .seconds(9)) == .seconds(9))
         absences.update(NodeView.all([], own: Node(id: "a")), troubled: [], now: start + .seconds(10))
         #expect(absences.presence(of: "a", now: start + .seconds(12)) == .seconds(2))
+        // A node whose own link has just come back can declare another one down that it has not heard for that reason.
+        let alive = ClusterMember(name: "b", address: "", state: .alive, lastSeen: .zero)
+        absences.update(NodeView.all([alive], own: Node(id: "a")), troubled: [], now: start)
+        absences.update(dead("b", seen: 25), troubled: [], now: start + .seconds(25))
+        #expect(absences.absence(of: "b", now: start + .seconds(25)) == .seconds(10))
     }
 
     @Test func nextReplicaStopsOnlyAfterPreviousMoveIsReady() throws {

@@ -9,6 +9,8 @@ struct NodeAbsences: Sendable {
     /// How long after daemon startup a node that has not been seen yet starts to count as down. After a power failure, some
     /// machines take minutes longer to boot than others.
     static let startGrace = Duration.seconds(300)
+    /// How much of a node's silence counts when it goes down. Gossip takes longer to notice only if this node was cut off too.
+    private static let detectionLimit: Duration = .seconds(10)
 
     private struct Period: Sendable {
         var isUnavailable: Bool
@@ -30,9 +32,10 @@ struct NodeAbsences: Sendable {
             let isUnavailable = !node.isAvailable || troubled.contains(node.id)
             guard periods[node.id]?.isUnavailable != isUnavailable else { continue }
             let isUnseen = isUnavailable && periods[node.id] == nil && node.status == .unknown
+            let silence: Duration = periods[node.id] == nil ? node.lastSeen : min(node.lastSeen, Self.detectionLimit)
             periods[node.id] = Period(
                 isUnavailable: isUnavailable,
-                since: isUnseen ? start + Self.startGrace : isUnavailable ? now - node.lastSeen : now
+                since: isUnseen ? start + Self.startGrace : isUnavailable ? now - silence : now
             )
         }
         if periods.count > nodes.count {
