@@ -124,6 +124,30 @@ struct CutOffAppTests {
         }
     }
 
+    @Test func aWaitingSecretThatAnotherCommandDisplacesIsReportedAsLost() async throws {
+        try await withOfflineSite { nodes, hub, _ in
+            let (context, name) = (hub.apps.context, "shop-berlin")
+            let (before, start) = (try #require(context.cache.current.apps[name]), context.clock.unixSeconds)
+            func set(_ value: UInt8) async throws {
+                let change = try await hub.apps.secrets.set("key", of: name, to: [value], replaces: true, by: .admin)
+                await expectWaiting(try #require(change), at: hub)
+            }
+            func lost() throws -> [String] {
+                context.cache.refresh(name)
+                let desired = try #require(context.cache.current.apps[name])
+                return AppHistory(of: name, in: context.store).lost(in: desired).map(\.command)
+            }
+            try await eventually("the new value has a later time") { context.clock.unixSeconds > start }
+            try await set(2)
+            try expectEmpty(lost())
+            // The site has restored or deployed its app meanwhile.
+            try await context.store.write([Tables.apps.put(before, at: name)])
+            try expectValue(lost()) { $0.count == 1 && $0[0].hasPrefix("set secret key") }
+            try await set(2)
+            try expectEmpty(lost())
+        }
+    }
+
     @Test(arguments: [true, false]) func aSecretFailsOnlyWithTheCommandThatSetsIt(isInherited: Bool) async throws {
         try await withOfflineSite { nodes, hub, site in
             site.host.badVariables = ["BAD=1"]

@@ -214,7 +214,8 @@ extension ClusterSnapshot {
         let exposed = exposedByLoss[app, default: []].joined(separator: ", ")
         let ports =
             exposed.isEmpty ? "" : "Unlike in that version, ports of \(exposed) are public (see: \(Remedy("ports"))). "
-        let advice = "\(ports)Deploy the version that you want."
+        let advice =
+            "\(ports)Deploy the version that you want" + (revision.changesCode ? "." : ", or repeat its command.")
         return lossAlert(revision, action: "changed", advice: advice, hint: "\(Remedy("history", app))")
     }
 

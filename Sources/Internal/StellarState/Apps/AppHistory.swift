@@ -26,7 +26,7 @@ package struct Revision: StoredValue {
     /// Why the rollout of this revision was rolled back, stopped or abandoned; empty if the rollout did not fail.
     package var failure = ""
     /// Whether more than secret values changed.
-    @OmittedIfEmpty var changesCode = false
+    @OmittedIfEmpty package var changesCode = false
     /// The replica counts that the app file changed, by service.
     @OmittedIfEmpty var resized: [String: Int] = [:]
     /// Whether the entry was among ``AppHistory/lost(in:)``, and the user has chosen a version since.
@@ -71,7 +71,21 @@ package struct AppHistory {
     package func lost(in desired: DesiredApp) -> [Revision] {
         unknown(to: desired).filter { revision in
             let hasOtherCode = revision.changesCode && !revision.release.hasSameCode(as: desired.release)
-            return revision.failure.isEmpty && (hasOtherCode || !revision.hasReplicaCounts(of: desired))
+            return revision.failure.isEmpty
+                && (hasOtherCode || !revision.hasReplicaCounts(of: desired)
+                    || hasNewerSecret(revision.release.app, than: desired.release.app))
+        }
+    }
+
+    /// A new value outlasts a concurrent command only once its rollout has succeeded.
+    private func hasNewerSecret(_ app: App, than current: App) -> Bool {
+        let used: [String: String] = current.secretVersions
+        return app.secretVersions.contains { name, version in
+            guard let other = used[name], other != version,
+                let value = store.secret(name, version: version, of: app.name),
+                let winner = store.secret(name, version: other, of: app.name)
+            else { return false }
+            return value.createdAt > winner.createdAt
         }
     }
 
