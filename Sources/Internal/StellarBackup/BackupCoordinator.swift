@@ -214,7 +214,7 @@ package final class BackupCoordinator: Sendable {
         return try await working(.backup, on: app, report: report) {
             let session = try context.session(at: context.settings().location, for: requester)
             // A deletion can also begin between two parts of the backup.
-            return try await session.waitingForLock(onWait: onWait) {
+            return try await session.waitingForLock(briefly: volumes != nil, onWait: onWait) {
                 try await session.repository.testWriting()
                 let (backup, error) = try await makeBackup(
                     of: app,
