@@ -126,7 +126,9 @@ struct ApplicationsRollback: AppVerb {
     }
 
     func run(with client: ClusterClient) async throws {
-        if let sites = LeadingOptions.current.sites { return try await rollBack(sites: sites, with: client) }
+        if let sites = LeadingOptions.current.sites, !withData || sites.count != 1 {
+            return try await rollBack(sites: sites, with: client)
+        }
         let resolver = try resolver(project)
         // In a project, `sctl rollback 3` names a version, unless an app has that name.
         var isVersion = false

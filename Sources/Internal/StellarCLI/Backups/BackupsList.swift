@@ -54,7 +54,10 @@ struct BackupsList: Verb {
         console.note("Location: \(response.url)".singleLine)
         if name == nil { console.note(response.options.summary) }
         render(response) {
-            guard !backups.isEmpty else { return "No backups yet. Make one with: \(Remedy("backups", "run"))\n" }
+            guard !backups.isEmpty else {
+                let subject: String = name.map { " of \($0.singleLine)" } ?? ""
+                return "No backups\(subject) yet. Make one with: \(Remedy("backups", "run"))\n"
+            }
             return [overview(of: backups), contents(of: backups), gaps(in: backups)].filter { !$0.isEmpty }.joined(
                 separator: "\n"
             )
