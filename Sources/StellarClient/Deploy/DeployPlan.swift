@@ -88,7 +88,7 @@ public struct DeployPlan: Sendable, Hashable {
     public var risks: [DeployRisk]
     /// Warnings, such as a tag that has moved, or an earlier scale or stop that remains in effect.
     public var warnings: [String]
-    /// For a rollback: a sentence that says which data a newer version may have migrated; nil if there is no such risk.
+    /// For a rollback, or a deploy of earlier code: a sentence that says which data a newer version may have migrated; nil if there is no such risk.
     public var migrationRisk: String?
     /// The questions that would make the deploy fail. The plan leaves out the files that they are about.
     public var questions: [DeployQuestion]

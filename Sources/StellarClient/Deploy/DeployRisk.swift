@@ -32,6 +32,8 @@ public struct DeployRisk: Sendable, Hashable {
         case closedPort = "closed_port"
         /// The replicas of a service first get separate copies of its data, although its file does not ask for that.
         case splitData = "split_data"
+        /// The app returns to earlier code, although a newer version has run its steps on the data. The earlier steps do not run.
+        case migratedData = "migrated_data"
 
         /// Whether the risk exposes data or a machine. A general "yes" does not cover such a risk.
         public var isExposure: Bool { [.publicDatabase, .newPrivileges, .unsafeBuild].contains(self) }
@@ -188,6 +190,16 @@ extension App {
             expected.volumes += old?.volumes.filter(\.isOfImage) ?? []
             return old?.hasSplitData != true && (service.mayHaveSeveralReplicas || old?.mayHaveSeveralReplicas == true)
                 && !implicitReplicaVolumes(of: expected).isEmpty
+        }
+    }
+
+    /// Whether a deploy may have the risk ``DeployRisk/Kind/migratedData``. That takes a step with another image or command.
+    func mayReturnToOlderSteps(since deployed: App) -> Bool {
+        func programs(of service: Service?) -> [[String]] {
+            service?.deployRuns.map { [$0.image] + $0.process.command + $0.process.args } ?? []
+        }
+        return services.contains {
+            !$0.deployRuns.isEmpty && programs(of: $0) != programs(of: deployed.service(named: $0.name))
         }
     }
 

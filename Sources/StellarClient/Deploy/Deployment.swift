@@ -168,6 +168,12 @@ public struct Deployment: Sendable {
             if spec.app.maySplitData(since: deployed) {
                 answers.add(DeployPlan(try await checkDuringPreparation()).risks.filter { $0.kind == .splitData })
             }
+            // Before a build, the cluster does not know the code. It then refuses the deploy itself.
+            if let deployed, builds.isEmpty, copies.isEmpty, spec.app.mayReturnToOlderSteps(since: deployed),
+                let risk = try await checkDuringPreparation().migrationRisk.nonEmpty
+            {
+                answers.add(.migratedData, of: name, risk)
+            }
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
         if !answers.openRisks.isEmpty, !isChecked {
@@ -396,6 +402,7 @@ public struct Deployment: Sendable {
         // imported volume that only an image declares looks unused until that image is pulled.
         request.allowEmptyVolumes = options.allowsEmptyVolumes || dockerImport != nil
         request.allowSplitData = answers.accepts(.splitData)
+        request.allowMigratedData = answers.accepts(.migratedData)
         request.watchStartup = !options.isOriginalCreate
         if let version = options.expectedVersion { request.expectedVersion = UInt32(version) }
         if let backsUp = options.backsUp { request.backup = backsUp }

@@ -95,6 +95,35 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aDeployOfOlderCodeAsksAndRunsNothing(afterRemoval: Bool) async throws {
+        try await Shop.with { shop in
+            shop.readsSchema = false
+            try shop.deploy(2)
+            try shop.deploy(3)
+            if afterRemoval { try shop.run { try await $0.commands.run(.delete("shop")) { _ in } } }
+            let runs = shop.migrations
+            let error = #expect(throws: StellarError.self) { try shop.deploy(2) }
+            #expect(error?.message.hasSuffix("--allow migrated-data") == true, "\(error?.message ?? "")")
+            try shop.deploy(2, onMigratedData: true)
+            #expect(shop.answers == ["v2"] && !shop.isBehind)
+            try shop.deploy(2, worker: "other")
+            #expect(shop.schema == 3 && shop.migrations == runs)
+            try shop.deploy(3)
+            #expect(shop.answers == ["v3"] && shop.migrations == runs + 1)
+        }
+    }
+
+    @Test func aStepRunsAgainIfOnlyItsSettingsGoBack() async throws {
+        try await Shop.with { shop in
+            let runs = shop.migrations
+            for level in ["a", "b", "a"] {
+                shop.jobVariables = ["LEVEL=\(level)"]
+                try shop.deploy(2)
+            }
+            #expect(shop.migrations == runs + 3)
+        }
+    }
+
     @Test func aDeployThatWinsAgainstARestoreLeavesItsStepsDue() async throws {
         try await Shop.with { shop in
             try shop.deploy(2)
@@ -254,6 +283,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
     private(set) var otherNode = ""
     /// Whether the next versions refuse to start on a newer schema.
     var readsSchema = true
+    var jobVariables: [String] = []
     var volume: String {
         get { trial.database }
         set { trial.database = newValue }
@@ -303,7 +333,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
             if service.name != "db" { app.services[index].image = "docker.io/library/shop:\(version)" }
             if !readsSchema { app.services[index].process.args.removeAll { $0 == Trial.readsSchema } }
             if service.name == "db" { app.services[index].volumes[0].name = volume }
-            if service.job != nil { app.services[index].process.env = ["JOB=1"] }
+            if service.job != nil { app.services[index].process.env = ["JOB=1"] + jobVariables }
             if service.job != nil, migrates { app.services[index].process.args.insert(Trial.migrates, at: 2) }
         }
         return app
@@ -339,7 +369,8 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
         _ defect: Defect? = nil,
         migrates: Bool = true,
         worker: String? = nil,
-        only service: String? = nil
+        only service: String? = nil,
+        onMigratedData: Bool = false
     ) throws {
         var spec = app(version, defect, migrates: migrates)
         // A change that has nothing to do with the job.
@@ -358,6 +389,7 @@ private final class Shop: @unchecked Sendable {  // why: one thread runs a simul
             }
             var request = ChangeRequest(.deploy(app, extent: extent))
             request.backsUp = false
+            request.allowsMigratedData = onMigratedData
             try await apps.commands.run(request) { _ in }
         }
     }

@@ -159,6 +159,12 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
     set {_uniqueStorage()._allowSplitData = newValue}
   }
 
+  /// Deploys earlier code even if a newer version may have migrated the data. See PlanResponse.migration_risk.
+  public var allowMigratedData: Bool {
+    get {_storage._allowMigratedData}
+    set {_uniqueStorage()._allowMigratedData = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -930,7 +936,8 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// Whether the app's definition, images and placement would stay as they are.
   public var unchanged: Bool = false
 
-  /// For a rollback: a sentence that says which data a newer version may have migrated. Empty if there is no such risk.
+  /// For a rollback, or a deploy of earlier code: a sentence that says which data a newer version may have migrated. Empty
+  /// if there is no such risk.
   public var migrationRisk: String = String()
 
   /// The ports and host names that would become public on a node.
@@ -1059,7 +1066,7 @@ fileprivate nonisolated let _protobuf_package = "stellar.services.application.v1
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0\u{3}stored_seeds\0\u{3}allow_split_data\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}spec\0\u{3}keep_images\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{3}keep_digests\0\u{1}pull\0\u{3}expected_version\0\u{1}backup\0\u{1}provenance\0\u{1}secrets\0\u{3}only_services\0\u{3}start_stopped\0\u{3}stated_replicas\0\u{1}files\0\u{3}stored_seeds\0\u{3}allow_split_data\0\u{3}allow_migrated_data\0")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -1079,6 +1086,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     var _files: [Data] = []
     var _storedSeeds: [ApplicationStoredSeed] = []
     var _allowSplitData: Bool = false
+    var _allowMigratedData: Bool = false
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1106,6 +1114,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       _files = source._files
       _storedSeeds = source._storedSeeds
       _allowSplitData = source._allowSplitData
+      _allowMigratedData = source._allowMigratedData
     }
   }
 
@@ -1141,6 +1150,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         case 15: try { try decoder.decodeRepeatedBytesField(value: &_storage._files) }()
         case 16: try { try decoder.decodeRepeatedMessageField(value: &_storage._storedSeeds) }()
         case 17: try { try decoder.decodeSingularBoolField(value: &_storage._allowSplitData) }()
+        case 18: try { try decoder.decodeSingularBoolField(value: &_storage._allowMigratedData) }()
         default: break
         }
       }
@@ -1204,6 +1214,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       if _storage._allowSplitData != false {
         try visitor.visitSingularBoolField(value: _storage._allowSplitData, fieldNumber: 17)
       }
+      if _storage._allowMigratedData != false {
+        try visitor.visitSingularBoolField(value: _storage._allowMigratedData, fieldNumber: 18)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1230,6 +1243,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
         if _storage._files != rhs_storage._files {return false}
         if _storage._storedSeeds != rhs_storage._storedSeeds {return false}
         if _storage._allowSplitData != rhs_storage._allowSplitData {return false}
+        if _storage._allowMigratedData != rhs_storage._allowMigratedData {return false}
         return true
       }
       if !storagesAreEqual {return false}

@@ -25,6 +25,7 @@ enum Consent: Hashable {
         ("removed-service", .risk(.removedService), "remove a service with data, or every service"),
         ("removed-files", .risk(.removedFiles), "remove files that only another checkout has"),
         ("split-data", .risk(.splitData), "give a service's replicas separate copies of its data"),
+        ("migrated-data", .risk(.migratedData), "run earlier code on data that newer code has migrated"),
         ("large-upload", .risk(.largeUpload), "upload a gigabyte or more"),
         ("empty-volumes", .emptyVolumes, "give a replica an empty or different volume"),
         ("generated-secret", .generatedSecret, "remove a generated secret of an app that has volumes"),

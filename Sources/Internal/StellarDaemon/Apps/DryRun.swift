@@ -39,6 +39,7 @@ extension Orchestrator {
         )
         change.allowsEmptyVolumes = request.allowEmptyVolumes
         change.allowsSplitData = request.allowSplitData
+        change.allowsMigratedData = request.allowMigratedData
         change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
         change.backsUp = request.hasBackup ? request.backup : nil
         guard let provenance = Provenance(request.provenance) else {

@@ -17,7 +17,7 @@ package struct ChangeRequest: Sendable {
     package var allowsEmptyVolumes = false
     /// Lets the replicas of a service get separate copies of its data; see ``DataSplit``.
     package var allowsSplitData: Bool = false
-    /// Lets a rollback start an earlier release on data that may have been migrated.
+    /// Lets a rollback or deploy start earlier code on data that may have been migrated.
     package var allowsMigratedData = false
     /// Refuses the command unless the app is at this version; 0 if it must not exist.
     package var expectedVersion: Int?

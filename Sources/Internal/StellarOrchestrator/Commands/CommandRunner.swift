@@ -388,9 +388,12 @@ package struct CommandRunner: Sendable {
         let scheduled = try await context.scheduler.schedule(name, from: previous, to: spec, progress) { placement in
             let plan = try checks.plan(request, from: previous, digests: digests, placement)
             if let risk = plan.migrationRisk, !request.allowsMigratedData {
+                let advice: String =
+                    request.command.isRollback
+                    ? "repeat the rollback with sctl, and confirm it" : "deploy with --allow migrated-data"
                 throw AppError(
                     .failedPrecondition,
-                    "\(name) was not changed, because \(risk). If the earlier version can read that data, repeat the rollback with sctl, and confirm it"
+                    "\(name) was not changed, because \(risk). If the earlier version can read that data, \(advice)"
                 )
             }
             latest = plan

@@ -10,7 +10,7 @@ package struct ChangePlan: Sendable {
     package let first: DesiredApp?
     /// The services that would have no running replica for a time, each with the reason.
     package let downtime: [String: String]
-    /// For a rollback: why the data may no longer fit the earlier release, as a clause; nil if nothing suggests that.
+    /// For a rollback, or a deploy of earlier code: why the data may no longer fit that code, as a clause; nil if nothing suggests that.
     package private(set) var migrationRisk: String?
     /// The ports that would become public, and those that some nodes would no longer forward.
     package var ports: (opened: [PortChange], closed: [PortChange]) = ([], [])
@@ -38,11 +38,12 @@ package struct ChangePlan: Sendable {
         try command.extent.check(spec, over: before, under: inputs.policy)
         let running = before?.retiring(before: after, rerunsUnchanged: command.occasion == .requested, status: status)
         backup = inputs.backup?.backup(from: before, to: after, inputs.placement)
-        let due: Set<String>? = (command.isRollback ? before : nil).map {
-            after.servicesToCatchUp(with: inputs.volumes, after: $0, extent: command.extent)
-        }
+        let due: Set<String> =
+            before.map { after.servicesToCatchUp(with: inputs.volumes, after: $0, extent: command.extent) } ?? []
+        let replaced: Set<String> = after.replacedServices(in: inputs.volumes.map { before?.inspecting($0) ?? $0 })
+            .subtracting(due).filter(command.extent.includes)
         // A new secret keeps the code, which may be older than the data.
-        let skipped: Set<String> = command.scope == .sequel ? before?.outgrownServices(in: inputs.volumes) ?? [] : []
+        let outgrown: Set<String> = command.scope == .sequel ? before?.outgrownServices(in: inputs.volumes) ?? [] : []
         // An unfinished deploy may have stored the same files.
         let seeded: [VolumeID: Volume] = spec.seededVolumes
         let inherited: [StoredSeed] = (before?.rollout?.seeds ?? []).filter { old in
@@ -51,8 +52,8 @@ package struct ChangePlan: Sendable {
         var first = try after.firstBatch(
             from: running,
             inputs.placement,
-            rollingBackWith: due,
-            skipping: skipped,
+            rollingBackWith: command.isRollback ? due : nil,
+            skipping: replaced.union(outgrown),
             extent: command.extent,
             backup: backup,
             seeds: inherited + inputs.seeds
@@ -66,7 +67,12 @@ package struct ChangePlan: Sendable {
         self.first = first
         downtime = Self.downtime(from: running, to: after, inBatches: first.rollout != nil, placement: inputs.placement)
         warnings = command.warnings(given: after)
-        migrationRisk = risk?.reason
+        // Code that is running already has been accepted.
+        let older: String? = replaced.filter { after.step(of: $0)?.origin != before?.step(of: $0)?.origin }.min()
+        migrationRisk =
+            command.isDeployOrUpdate
+            ? older.map { "a newer version of \(after.name).\($0) than this one may have migrated the app's data" }
+            : risk?.reason
     }
 
     /// The indexes of the ``Service/deployRuns`` that would run, by service.

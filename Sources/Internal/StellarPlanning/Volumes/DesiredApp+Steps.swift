@@ -40,7 +40,7 @@ extension DesiredApp {
         let generation: StepLog.Generation = .init(createdAt: createdAt, parent: release.parent?.number ?? 0)
         return spec(of: release).pinned(to: release.images).services.flatMap { service in
             [service.step, service.seedStep(in: volume)].compactMap(\.self).map {
-                (service.name, StepLog.Step(hash: $0.hash, generation: generation))
+                (service.name, StepLog.Step(hash: $0.hash, generation: generation, origin: $0.origin))
             }
         }
     }
@@ -99,6 +99,16 @@ extension DesiredApp {
         return Set(outgrown)
     }
 
+    /// The services of this release whose steps have run on the data, and then those of a newer version.
+    ///
+    /// Unlike ``outgrownServices(in:)``, this also knows old code that comes as a new deploy.
+    func replacedServices(in volumes: [VolumeStatus]) -> Set<String> {
+        let replaced: [String] = volumes.flatMap { status in
+            steps(neededIn: status.volume).filter { status.steps?.hasReplaced($0.step) == true }.map(\.service)
+        }
+        return Set(replaced)
+    }
+
     /// Whether the data lacks project files, which only a deploy can bring.
     package func lacksFiles(_ status: VolumeStatus) -> Bool {
         let seed: StepLog.Step? = release.app.seededVolumes[status.volume].map { StepLog.Step(seed: $0.seed) }
@@ -114,7 +124,11 @@ extension DesiredApp {
     package func adopting(_ status: VolumeStatus, from original: DesiredApp, as volume: VolumeID) -> StepLog {
         let due: Set<String> = original.dueServices(for: status)
         var log: StepLog = status.steps ?? StepLog()
-        log.add(steps(neededIn: volume).filter { !due.contains($0.service) }.map { .init(hash: $0.step.hash) })
+        log.add(
+            steps(neededIn: volume).filter { !due.contains($0.service) }.map {
+                .init(hash: $0.step.hash, origin: $0.step.origin)
+            }
+        )
         return log
     }
 
@@ -198,7 +212,20 @@ extension Service {
     /// The image must have a digest.
     fileprivate var step: StepLog.Step? {
         let hashes: [String] = code.deployRuns.map { SpecificationHash(of: $0).description }
-        return hashes.isEmpty ? nil : StepLog.Step(hash: fingerprint(of: hashes.joined()))
+        guard !hashes.isEmpty else { return nil }
+        let program: String = fingerprint(of: deployRuns.map(\.programHash).joined())
+        return StepLog.Step(
+            hash: fingerprint(of: hashes.joined()),
+            origin: .init(service: name, code: String(program.prefix(16)))
+        )
+    }
+
+    /// Covers what ``hasCode(of:)`` compares, and the command.
+    private var programHash: String {
+        var bare: Service = Service(name: name, image: ImageReference(image)?.digest ?? image)
+        (bare.process.command, bare.process.args, bare.files) = (process.command, process.args, files)
+        return ([SpecificationHash(of: bare).description] + mounts.compactMap(\.contentImage) + volumes.map(\.seed))
+            .joined()
     }
 
     /// The version of the project's files that the service mounts in a volume; nil if it has none.

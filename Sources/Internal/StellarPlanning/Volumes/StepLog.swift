@@ -5,14 +5,24 @@ package struct StepLog: Sendable, Hashable, Codable {
         var hash: String
         /// The code that the step belongs to. In a log, it is nil until a deploy of that code has succeeded.
         var generation: Generation?
+        /// nil for the project's files.
+        var origin: Origin?
 
         /// The step that puts a seed into a volume.
         package init(seed: String) { hash = seed }
 
-        init(hash: String, generation: Generation? = nil) {
+        init(hash: String, generation: Generation? = nil, origin: Origin?) {
             self.hash = hash
             self.generation = generation
+            self.origin = origin
         }
+    }
+
+    /// The code that a step runs. Steps that differ only in their settings have the same origin.
+    struct Origin: Sendable, Hashable, Codable {
+        var service: String
+        /// A hash of the image, the commands and the project's files.
+        var code: String
     }
 
     /// Orders the code of an app from old to new. Version numbers cannot, because a rollback gives old code a new number.
@@ -49,6 +59,21 @@ package struct StepLog: Sendable, Hashable, Codable {
     /// Whether newer code has run a step on the data, even if its deploy then failed.
     func hasOutgrown(_ step: Step) -> Bool {
         isAhead(of: step) || steps.drop { $0.hash != step.hash }.dropFirst().contains { $0.generation == nil }
+    }
+
+    /// Whether a step has run, and newer code of the same service has run its steps since.
+    func hasReplaced(_ step: Step) -> Bool {
+        guard let origin = steps.first(where: { $0.hash == step.hash })?.origin else { return false }
+        // Code does not become newer by running again with other settings.
+        var seen: Set<Origin?> = []
+        let versions: [Step] = steps.filter { $0.origin?.service == origin.service && seen.insert($0.origin).inserted }
+        guard let own = versions.firstIndex(where: { $0.origin == origin }) else { return false }
+        return versions.indices.contains { other in
+            guard let old = versions[own].generation, let new = versions[other].generation, new != old else {
+                return other > own
+            }
+            return new > old
+        }
     }
 
     /// Adds steps. One that is there already keeps its generation, because it has not become newer by running again.
