@@ -224,8 +224,8 @@ extension Service {
     private var programHash: String {
         var bare: Service = Service(name: name, image: ImageReference(image)?.digest ?? image)
         (bare.process.command, bare.process.args, bare.files) = (process.command, process.args, files)
-        return ([SpecificationHash(of: bare).description] + mounts.compactMap(\.contentImage) + volumes.map(\.seed))
-            .joined()
+        let uploads: [String] = mounts.compactMap(\.contentImage?.description) + volumes.map(\.seed)
+        return SpecificationHash(of: bare).description + uploads.joined()
     }
 
     /// The version of the project's files that the service mounts in a volume; nil if it has none.
