@@ -1,4 +1,5 @@
 import StellarCore
+import StellarSystem
 import StellarTestKit
 import Synchronization
 import Testing
