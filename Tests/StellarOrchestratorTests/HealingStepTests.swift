@@ -160,7 +160,7 @@ struct HealingStepTests {
         #expect(step(stateless, ["c": forgotten]).assignment.replicas(on: "c").isEmpty)
     }
 
-    @Test func downtimeCountsFromLastSeen() {
+    @Test func downtimeCountsFromLastSeen() throws {
         let start = ContinuousClock.now
         var absences = NodeAbsences(now: start)
         func dead(_ name: String, seen ago: Int) -> [NodeView] {
@@ -180,7 +180,11 @@ struct HealingStepTests {
         absences.update(NodeView.all([], own: Node(id: "a")), troubled: [], now: start + .seconds(10))
         #expect(absences.presence(of: "a", now: start + .seconds(12)) == .seconds(2))
         // A node whose own link has just come back can declare another one down that it has not heard for that reason.
-        let alive = ClusterMember(name: "b", address: "", state: .alive, lastSeen: .zero)
+        let alive = ClusterMember(
+            name: "b",
+            address: "",
+            metadata: try NodeAnnouncement(address: "b:9000").metadata().bytes
+        )
         absences.update(NodeView.all([alive], own: Node(id: "a")), troubled: [], now: start)
         absences.update(dead("b", seen: 25), troubled: [], now: start + .seconds(25))
         #expect(absences.absence(of: "b", now: start + .seconds(25)) == .seconds(10))
