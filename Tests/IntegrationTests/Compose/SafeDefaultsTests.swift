@@ -43,6 +43,10 @@ struct SafeDefaultsTests {
             fails 'in the trash' secrets rm site.pw --purge --yes
             sctl volumes undelete site.data; sctl deploy; unlocks
 
+            sctl rm --volumes --yes site; sctl deploy; sctl stop site
+            fails 'sctl.* rm site' volumes undelete site.data --yes
+            sctl rm site; sctl volumes undelete site.data --yes; sctl deploy; unlocks
+
             sctl rm --volumes --yes site; sctl volumes delete site.data --purge --yes
             fails 'add --yes' secrets rm site.pw --purge
             sctl secrets rm site.pw --purge --yes

@@ -160,6 +160,7 @@ extension VolumeCommands {
         }
         try checkAccess(to: [volume])
         await context.witnesses.catchUp(volume.app)
+        try checkSecretsCanReturn(with: volume, deletedAt: found.time)
         let catalog = context.cache.volumeCatalog(of: volume.app)
         let report = VolumeReport(
             volume,
@@ -183,6 +184,21 @@ extension VolumeCommands {
             isConfirmed: isConfirmed
         )
         return (outcome, found.time)
+    }
+
+    /// Throws if the app is running with other secrets than those that went to the trash with the data.
+    private func checkSecretsCanReturn(with volume: VolumeID, deletedAt time: Int64) throws {
+        var secrets: AppSecrets = SecretCommands(context: context).secrets(of: volume.app)
+        var random: RandomSource = context.random
+        let inUse: [String] = try secrets.restoreFromTrash(near: time, now: context.clock.unixSeconds, random: &random)
+            .inUse
+        guard !inUse.isEmpty else { return }
+        throw AppError(
+            .failedPrecondition,
+            "nothing was changed, because that data of volume \(volume) may need the earlier values of the secrets "
+                + "\(inUse.joined(separator: ", ")), and \(volume.app) now uses others. Remove the app, which keeps its "
+                + "volumes: \(Remedy("rm", volume.app)). Then repeat this command, and deploy"
+        )
     }
 
     private func replacePrimary(
