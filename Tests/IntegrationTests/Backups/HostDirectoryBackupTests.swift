@@ -65,6 +65,9 @@ struct HostDirectoryBackupTests {
                 try await first.sctl("cluster", "nodes").contains("dead")
             }
             try await first.refuses("backups", "restore", "far", "--yes", saying: "has the data of near")
+            try await first.sctl("exec", "near.db", "--", "touch", "/data/row")
+            try await first.sctl("rm", "near")
+            try await first.refuses("backups", "restore", "far", "--yes", saying: "still has the data of near")
         }
     }
 

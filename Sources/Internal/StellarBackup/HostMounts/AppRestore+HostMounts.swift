@@ -123,6 +123,7 @@ extension AppRestore {
             if isReachable, !empty.contains(item.path), earlier?.hostPaths.contains("\(node):\(item.path)") == true {
                 hostMounts.finished.append((node, item))
             } else if !empty.contains(item.path) {
+                if isReachable { try checkNotLeftBehind(item, on: node) }
                 let reason: String = isReachable ? "it is not empty" : "\(node) is unreachable"
                 let warning: String = "host path \(name) is not restored, and keeps its current data, because "
                 let advice: String? = item.saved.map { "\(reason). \(offer($0))" }
@@ -149,6 +150,25 @@ extension AppRestore {
                     + "\(other.name). Add a node named \(saved.source.node), and restore \(plan.name) again. \(offer(saved))"
             )
         }
+    }
+
+    /// Throws if the app would move to a node where its path still has the files of an app that has left.
+    private func checkNotLeftBehind(_ item: RestoreHostMounts.Item, on node: String) throws {
+        guard let saved = item.saved, saved.source.node != node,
+            current?.nodes(writing: item.path).contains(node) != true
+        else { return }
+        let former: [String] = store.rows(in: Tables.hostPaths).filter { row in
+            row.value.contains { $0.isWritten && $0.nodes.contains(node) && $0.path.overlapsPath(item.path) }
+        }.map(\.key)
+        let apps: [String: DesiredApp] = self.apps.context.cache.current.apps
+        guard !former.contains(plan.name),
+            let other = former.first(where: { apps[$0]?.nodes(writing: item.path).contains(node) != true })
+        else { return }
+        throw StellarError(
+            .failedPrecondition,
+            "\(plan.name) was not restored, because host path \(node):\(item.path.withoutRemedies) still has the data of "
+                + "\(other). Move those files away, and run this command again"
+        )
     }
 
     private func emptyPaths(
