@@ -170,7 +170,9 @@ extension AppRestore {
         var lines: [String] = []
         if removesApp { return ["\(name) is removed, because it was not deployed at that time."] }
         guard let after = plan.finalDefinition ?? current else {
-            return ["\(name) is not deployed, so nothing starts. To use the data: \(Remedy("deploy"))"]
+            let next: Remedy =
+                store.awaitedSite(of: name) == nil ? Remedy("deploy") : Remedy("backups", "restore", name)
+            return ["\(name) is not deployed, so nothing starts. To use the data: \(next)"]
         }
         // An app that is being restored has temporary settings.
         if let current, current.restore == nil, plan.definition != nil {
@@ -218,7 +220,7 @@ extension AppRestore {
                     "secret \(plan.name).\($0) has changed since this backup; if the data needs its old value, restore the whole app"
                 }
         }
-        if current == nil, plan.volumes.contains(where: catalog.exists) {
+        if current == nil, store.awaitedSite(of: plan.name) == nil, plan.volumes.contains(where: catalog.exists) {
             lines.append(
                 "\(plan.name) was removed, but still has its volumes; to keep their newer data, deploy it instead"
             )

@@ -85,7 +85,7 @@ struct AppSource: Sendable {
         else { return nil }
         return
             "it has its volumes and secrets, but was not started, because another version than the backup's has used "
-            + "volume \(newer.volume). Deploy the current one: \(Remedy("deploy"))"
+            + "volume \(newer.volume). Deploy the current one: \(desired.commandToDeploy)"
     }
 
     /// The volumes that had data and should have been saved, but are in none of the backups so far.

@@ -138,7 +138,8 @@ struct LeadingOptions: Equatable {
         case .environment: environment = value
         // An unset shell variable must not select all sites.
         case .site:
-            sites = (sites ?? []) + value.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+            let names: [String] = value.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+            sites = ((sites ?? []) + names).firstDistinct(.max)
         case .file: files.append(value)
         case .envFile: envFiles.append(value)
         case .profile: profiles.append(value)

@@ -204,6 +204,11 @@ package struct DesiredApp: StoredValue {
         }.sorted { $0.name < $1.name }
     }
 
+    /// The command that deploys this app from its project.
+    package var commandToDeploy: Remedy {
+        release.app.site.map { Remedy("deploy", "--site", $0.name) } ?? Remedy("deploy")
+    }
+
     /// The command that starts a service that has 0 replicas.
     package func commandToStart(_ service: String) -> String {
         let isStopped = override(of: service).isStopped && wantedReplicas(of: service) != 0

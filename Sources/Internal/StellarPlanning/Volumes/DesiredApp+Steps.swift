@@ -175,7 +175,7 @@ extension DesiredApp {
     /// Says what the data lacks, and how to mend that; nil if it lacks nothing.
     package func describeLag(of status: VolumeStatus) -> String? {
         guard let work = describeWork(for: status) else { return nil }
-        let deploy = "To run \(work) again: \(Remedy("deploy"))"
+        let deploy = "To run \(work) again: \(commandToDeploy)"
         guard let version = status.lastUse?.version else {
             return "the data of volume \(status.volume) may not fit the app. \(deploy)"
         }

@@ -21,7 +21,7 @@ package struct AwaitedSite: Sendable, Hashable, Codable {
 
     /// Tells the user how to get the app back.
     package var explanation: String {
-        "\(app) is not restored yet, because it needs a node of the site \(site). Its backups are kept. Add a node, and "
+        "\(app) is not restored yet, and its backups are kept. If the site \(site) has no node, add one, and "
             + "label it: \(Site.commandToJoin(site)). Then restore the app: \(Remedy("backups", "restore", app)). "
             + "If the site is closed for good: \(Remedy("rm", app))"
     }
