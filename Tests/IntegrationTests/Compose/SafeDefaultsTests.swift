@@ -44,7 +44,7 @@ struct SafeDefaultsTests {
             sctl volumes undelete site.data; sctl deploy; unlocks
 
             sctl rm --volumes --yes site; sctl deploy; sctl stop site
-            fails 'sctl.* rm site' volumes undelete site.data --yes
+            fails 'now uses others' volumes undelete site.data --yes
             sctl rm site; sctl volumes undelete site.data --yes; sctl deploy; unlocks
 
             sctl rm --volumes --yes site; sctl volumes delete site.data --purge --yes

@@ -1,4 +1,5 @@
 import ArgumentParser
+import StellarAPI
 import StellarCompose
 
 /// The options that select a project before the command's name, as in `sctl -f prod.yaml logs -f`.
