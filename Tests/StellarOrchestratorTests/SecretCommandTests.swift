@@ -51,6 +51,47 @@ struct SecretCommandTests {
         }
     }
 
+    @Test func aDeployRefusesAReferenceThatWouldStayLiteral() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            let text = "requirepass secret://pw"
+            let upload = FileTree.file(mode: 0o644, bytes: Array(text.utf8)).encoded
+            let digest = FileTree.digest(of: upload)
+            for content in [ServiceFile.Content.text(text), .digest(digest)] {
+                var spec = app()
+                spec.services[0].files = [ServiceFile(content, destination: "/redis.conf")]
+                var draft = ChangeRequest(.deploy(spec), by: .daemon)
+                draft.files = [digest: upload]
+                let request = draft
+                let error = await #expect(throws: AppError.self) {
+                    try await apps.commands.run(request) { _ in }
+                }
+                #expect(error?.message.contains("would stay as it is") == true, "\(error?.message ?? "")")
+            }
+            #expect(apps.context.cache.current.apps.isEmpty)
+        }
+    }
+
+    @Test func aValueThatBreaksItsURLIsRefused() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            var draft = app(source: nil)
+            draft.services[0].process.env = ["URL=postgres://app:secret://pw@db/app"]
+            let spec = draft
+            try await set("p@ss/w#rd", on: apps)
+            await #expect(throws: AppError.self) { try await apps.commands.run(.deploy(spec)) { _ in } }
+            // The dry run of a deploy that uploads a better value has only its name.
+            var request = ChangeRequest(.deploy(spec), by: .daemon)
+            request.secrets = SecretInput(values: ["pw": []])
+            _ = try await apps.commands.dryRun(request)
+            try await apps.commands.run(.deploy(spec), secrets: SecretInput(values: ["pw": Array("p%40ss".utf8)])) {
+                _ in
+            }
+            await #expect(throws: AppError.self) { try await set("a/b", on: apps) }
+            try expectEqual(value(on: apps), Array("p%40ss".utf8))
+        }
+    }
+
     @Test func aGeneratedSecretStaysUntilItIsDeleted() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps

@@ -75,6 +75,8 @@ extension AppDecoder {
     }
 
     /// Checks the `secret://` references of a service, which work only in the values of environment variables.
+    ///
+    /// Stored specs are decoded too, and may have references in other fields. A deploy refuses those.
     mutating func checkSecretReferences(of service: Service, _ fields: DocumentReader.Fields) {
         let process = service.process
         let parts = [
@@ -89,6 +91,14 @@ extension AppDecoder {
             if let name = (command + keys).flatMap(Secret.references).first {
                 report(field, of: fields, "secret://\(name) works only in the value of an environment variable")
             }
+        }
+        // A spec no longer has its builds when it reaches the cluster.
+        if let name = fields.node("build")?.secretReferences().first?.name {
+            report(
+                "build",
+                of: fields,
+                "a build cannot use secret://\(name); give it the value with its own \"secrets\""
+            )
         }
     }
 

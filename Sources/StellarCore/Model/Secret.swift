@@ -40,21 +40,34 @@ public enum Secret {
 
     /// Replaces each `secret://NAME` with the secret's value. Values are not searched for further references.
     package static func expand(_ text: String, value: (_ name: String) throws -> [UInt8]) rethrows -> [UInt8] {
-        var rest = Array(text.utf8)[...]
         var result: [UInt8] = []
-        while let byte = rest.first {
-            guard rest.starts(with: scheme.utf8) else {
-                result.append(byte)
-                rest.removeFirst()
-                continue
+        for piece in pieces(of: Array(text.utf8)) {
+            switch piece {
+            case .text(let bytes): result += bytes
+            case .reference(let name): result += try value(name)
             }
-            rest.removeFirst(scheme.utf8.count)
-            var name = rest.prefix(while: isNameByte)
-            while name.last == dot { name.removeLast() }
-            rest.removeFirst(name.count)
-            result += try value(String(decoding: name, as: UTF8.self))
         }
         return result
+    }
+
+    enum Piece {
+        case text(ArraySlice<UInt8>)
+        case reference(String)
+    }
+
+    /// Splits text at its references.
+    static func pieces(of bytes: [UInt8]) -> [Piece] {
+        var rest: ArraySlice<UInt8> = bytes[...]
+        var result: [Piece] = []
+        let marker: [UInt8] = Array(scheme.utf8)
+        while let start = rest.indices.first(where: { bytes[$0] == marker[0] && bytes[$0...].starts(with: marker) }) {
+            var name: ArraySlice<UInt8> = rest[(start + marker.count)...].prefix(while: isNameByte)
+            while name.last == dot { name.removeLast() }
+            result.append(.text(rest[..<start]))
+            result.append(.reference(String(decoding: name, as: UTF8.self)))
+            rest = rest[(start + marker.count + name.count)...]
+        }
+        return result + [.text(rest)]
     }
 
     /// Strips the line ending that `echo` and editors add to a single-line value. Other values are returned unchanged.

@@ -35,6 +35,7 @@ struct CommandChecks {
         }
         if command.isDeployOrUpdate {
             await problems.collect { _ = try SecretCommands(context: context).preview(command, uploading: secrets) }
+            await problems.collect { try SecretCommands(context: context).checkReferences(in: request) }
             if !problems.isEmpty {
                 await problems.collect { try await checkPlacement(of: command, given: current, at: stage) }
             }
@@ -164,6 +165,7 @@ struct CommandChecks {
         if let spec {
             try requester.checkAccess(to: spec)
             try requester.checkClaims(of: spec, among: cache.apps)
+            try requester.checkConflicts(of: spec, among: cache.apps, proxyPorts: context.environment.proxyPorts)
         }
         // The user also needs access to the app being replaced. Otherwise a rollback could run the old, privileged revision
         // on data that the user's revision wrote to the volumes.

@@ -28,6 +28,7 @@ package struct SecretCommands: Sendable {
                 let advice = "to replace it, add --force"
                 throw AppError(.alreadyExists, "secret \(app).\(name) already has a value; \(advice)")
             }
+            try checkURLs(of: app, accept: value, for: name)
             var random = context.random
             try secrets.set(name, to: value, now: context.clock.unixSeconds, random: &random)
             return try update(for: name, of: app, in: secrets)
