@@ -49,8 +49,27 @@ public struct RestoreOptions: Sendable, Hashable {
         case beforeLastDeploy
     }
 
+    /// A backup location other than the cluster's own, as in `sctl backups restore --from`.
+    public struct Location: Sendable, Hashable {
+        /// An S3 or SFTP location, or a directory that all nodes share.
+        public var url: String
+        /// The password of the backups there.
+        public var password: String
+        /// The storage's credentials by name, such as `AWS_ACCESS_KEY_ID`.
+        public var credentials: [String: String]
+
+        /// Creates a location. The properties describe the parameters.
+        public init(url: String, password: String, credentials: [String: String] = [:]) {
+            self.url = url
+            self.password = password
+            self.credentials = credentials
+        }
+    }
+
     /// The backup to restore from.
     public var source: Source
+    /// Where to read that backup; nil for the cluster's own location. Nothing is written to it.
+    public var location: Location?
     /// Restores a copy under this name, without host names, published ports or schedules. The original stays as it is.
     public var newName: String?
     /// Whether to back up the current state first, so that the restore can be undone. If that is not possible, the restore fails.
@@ -203,8 +222,19 @@ extension ClusterClient {
         request.discardCurrent = options.mayDeleteFirst
         request.withCode = options.includesCode
         request.images = options.isImagesOnly
-        let plan = try await followBackup({ _ in }, { try await $0.planRestore(request, $1) }).plan
-        return Restore(plan: RestorePlan(json: plan), client: self, request: request)
+        if let location = options.location {
+            request.source.url = location.url
+            request.source.password = location.password
+            request.source.credentials = location.credentials
+        }
+        let results: BackupEvent = try await followBackup({ _ in }, { try await $0.planRestore(request, $1) })
+        guard results.source == request.source.url else {
+            throw StellarError(
+                .failedPrecondition,
+                "the cluster is too old to restore from another location; run: \(Remedy("cluster", "upgrade"))"
+            )
+        }
+        return Restore(plan: RestorePlan(json: results.plan), client: self, request: request)
     }
 
     /// Returns the results that the events of a call have reported.
@@ -215,6 +245,7 @@ extension ClusterClient {
         var (results, step) = (BackupEvent(), "")
         try await call { api in
             try await body(api.backups) { message in
+                if !message.source.isEmpty { results.source = message.source }
                 if message.hasPlan { results.plan = message.plan }
                 if !message.undoBackup.isEmpty { results.undoBackup = message.undoBackup }
                 for event in BackupProgress.all(in: message, after: &step) { await progress(event) }

@@ -140,7 +140,7 @@ package final class BackupCoordinator: Sendable {
         by requester: Requester,
         report: @escaping BackupReporter
     ) async throws {
-        let session = try context.session(at: context.settings().location, for: requester, report: report)
+        let session = try context.session(reading: request, for: requester, report: report)
         guard !request.images else { return try await session.restoreImages(request, isDryRun: true) }
         let restore = try await session.prepare(request, isDryRun: true)
         guard let backup = restore.backup, let manifest = restore.manifest else { return }
@@ -158,7 +158,7 @@ package final class BackupCoordinator: Sendable {
         try await working(.restore, on: app, report: report) {
             let plan = lastPlan.withLock { $0.take() }
             let isPlanned = plan.map { $0.name == request.name && $0.chosen.backup.id == request.at && now < $0.expiry }
-            let session = try context.session(at: context.settings().location, for: requester, report: report)
+            let session = try context.session(reading: request, for: requester, report: report)
             guard !request.images else { return try await session.restoreImages(request, isDryRun: false) }
             let restore = try await session.prepare(request, planned: isPlanned == true ? plan?.chosen : nil)
             try await restore.run()
@@ -208,6 +208,7 @@ package final class BackupCoordinator: Sendable {
         onWait: () -> Void
     ) async throws -> BackupCatalog.Backup {
         try context.checkMayWrite()
+        try context.checkNoRotation(since: context.settings())
         guard appWork.withLock({ $0[app] }) != .restore else {
             throw StellarError(.failedPrecondition, "\(app) is being restored; try again when that has finished")
         }
@@ -428,7 +429,7 @@ package final class BackupCoordinator: Sendable {
 extension BackupContext {
     fileprivate static let pausedByRotation = """
         backups are paused after the key rotation, because removed nodes still know the backup password. Run \
-        'sctl backups setup URL' with a new location to get a new password, or with the current one to keep both
+        'sctl backups setup URL' with a new location, which gets a new password
         """
 
     /// Keeps new keys out of a repository whose password removed nodes know. Call it after a `BackupRun` has read the keys.

@@ -127,9 +127,17 @@ extension BackupContext {
         let (current, now) = (cluster.store.backupSettings, cluster.clock.unixSeconds)
         var settings = BackupSettings(location: BackupLocation(storage), series: current?.series ?? now)
         settings.formerURL = current?.location.url == storage.url ? current?.formerURL : current?.location.url
-        if storage.password.isEmpty { settings.location.password = try await defaultPassword(for: storage.url) }
+        if current?.predatesRotation == true, current?.location.url == storage.url, storage.password.isEmpty {
+            throw Self.refusalAfterRotation("removed nodes know its password", url: storage.url)
+        }
+        if storage.password.isEmpty { settings.location.password = try await defaultPassword() }
+        settings.exposed = current?.exposure(now: now)
+        guard settings.exposed?.passwords.contains(settings.location.password) != true else {
+            throw Self.refusalAfterRotation("removed nodes know this password", url: storage.url)
+        }
+        let isCurrent: Bool = current?.location.url == storage.url && current?.predatesRotation == false
         let changes = try await preferenceChanges(for: request, at: settings.location)
-        let (catalog, skipped) = try await prepare(settings, isCurrent: current?.location.url == storage.url)
+        let (catalog, skipped) = try await prepare(settings, isCurrent: isCurrent)
         let backups = catalog.backups
         if current == nil { settings.series = catalog.nextSeries(now: now) }
 
@@ -143,14 +151,16 @@ extension BackupContext {
         let untested = await cluster.nodes().filter { !$0.isAvailable }.map {
             "not tested from \($0.id): \($0.standing)"
         }
-        var warnings = untested + skipped
-        if current?.predatesRotation == true, current?.location.password == settings.location.password {
-            warnings.append(
-                "removed nodes know this password, and the next backup has the new keys. If a node was stolen, choose "
-                    + "a new location now: \(Remedy("backups", "setup", "URL"))"
-            )
-        }
-        return .with { ($0.password, $0.warnings) = (settings.location.password, warnings) }
+        return .with { ($0.password, $0.warnings) = (settings.location.password, untested + skipped) }
+    }
+
+    private static func refusalAfterRotation(_ reason: String, url: String) -> StellarError {
+        StellarError(
+            .failedPrecondition,
+            "cannot back up to \(url) after the key rotation: \(reason), and would get the new keys. Choose an empty "
+                + "location, and supply a new password or none: \(Remedy("backups", "setup", "URL")). To read an old backup: "
+                + "\(Remedy("backups", "restore", "NAME", "--from", "URL"))"
+        )
     }
 
     /// Creates the repository if necessary, tests it, and returns the backups that it has.
@@ -162,6 +172,9 @@ extension BackupContext {
         var id = try await session.repository.id()
         let catalog = id == nil ? BackupCatalog([]) : try await session.repository.catalog()
         let backups = catalog.backups
+        guard isCurrent || settings.exposed?.includes(anyOf: backups.map(\.time)) != true else {
+            throw Self.refusalAfterRotation("it has earlier backups, so removed nodes may know its key", url: url)
+        }
         let origin = cluster.store.get(.only, from: Tables.clusterRestore)?.backup
         guard
             backups.isEmpty || isCurrent || backups.contains(where: { $0.series == settings.series || $0.id == origin })
@@ -184,10 +197,8 @@ extension BackupContext {
         return (catalog, failures.map { "not tested from \($0.node): \($0.error.message)" })
     }
 
-    private func defaultPassword(for url: String) async throws -> String {
-        if let current = cluster.store.backupSettings, !current.predatesRotation || current.location.url == url {
-            return current.location.password
-        }
+    private func defaultPassword() async throws -> String {
+        if let current = cluster.store.backupSettings, !current.predatesRotation { return current.location.password }
         if let generated = cluster.store.get(.only, from: Tables.generatedBackupPassword) { return generated }
         let password = randomText(bytes: 20)
         try await publish([Tables.generatedBackupPassword.put(password, at: .only)])

@@ -226,11 +226,36 @@ struct ClusterRestoreTests {
             }
 
             // The old nodes must not be able to read the new keys from a backup.
+            try await new.sctl("backups", "restore", "shop", "--yes")
             try await new.sctl("cluster", "rotate")
             try await expectValue(new.run("backups", "run").errors) { $0.contains("paused") }
             try await expectValue(new.run("cluster", "health")) { $0.status != 0 }
+            let stored = try await new.inside(listing).output
+            try await new.refuses("backups", "setup", url, saying: "after the key rotation")
             try await new.sctl("backups", "setup", url + "-new")
             try await new.sctl("backups", "run")
+            try await new.refuses(
+                "backups",
+                "setup",
+                url,
+                "--password-file",
+                password,
+                saying: "after the key rotation"
+            )
+            try await new.refuses("backups", "restore", "shop", "--undo", "--yes", saying: "--from \(url)")
+            try await new.sctl(
+                "backups",
+                "restore",
+                "shop",
+                "--undo",
+                "--yes",
+                "--from",
+                url,
+                "--password-file",
+                password
+            )
+            try await expectEqual(new.sctl("exec", "shop.web", "--", "cat", "/www/row"), "later\n")
+            try await expectEqual(new.inside(listing).output, stored)
             for (location, opens) in [(url, true), (url + "-new", false)] {
                 let restic = ["restic", "--password-file", password, "--no-cache", "-r", location, "snapshots"]
                 try await expectEqual(new.inside(restic).status == 0, opens)

@@ -26,6 +26,9 @@ extension BackupSession {
             restore = try await self.restore(try RestoreNames(request), request, planned: planned)
         }
         try await restore.check(mayDiscard: request.discardCurrent)
+        if let backup = restore.backup, let warning = warningAboutRotation(for: backup) {
+            restore.plan.warnings.append(warning)
+        }
         if request.beforeDeploy { try restore.checkHostMountsGoBack() }
         let (undo, unsaved): (UndoBackup.Plan, String?) = await restore.planUndoBackup(obstacle: await obstacle)
         restore.undo = undo
@@ -46,7 +49,7 @@ extension BackupSession {
         do {
             try context.checkMayWrite()
             try context.checkNoRotation(since: context.settings())
-            if isTested, request.newName.isEmpty { try await repository.testWriting() }
+            if isTested, request.newName.isEmpty { try await atOwnLocation().repository.testWriting() }
             return nil
         } catch {
             let cause = StellarError(of: error)
@@ -196,10 +199,10 @@ extension BackupSession {
     /// Reads the catalog, and returns the backups that a restore in this cluster can use. Oldest first.
     func candidates(at: String) async throws -> (BackupCatalog, [BackupCatalog.Backup]) {
         step("Reading the backup")
-        let settings = try context.settings()
+        let settings: BackupSettings? = context.cluster.store.backupSettings
         let catalog = try await catalog()
-        try settings.checkNotLeftBehind(at, in: catalog)
-        return (catalog, try catalog.candidates(at: at, for: settings.isRehearsal ? nil : settings.series))
+        try checkNotLeftBehind(at, in: catalog)
+        return (catalog, try catalog.candidates(at: at, for: settings?.isRehearsal == false ? settings?.series : nil))
     }
 
     /// Finds the newest backup that has an app or a volume, and explains each newer one that it passes over.
@@ -361,19 +364,6 @@ extension BackupSession {
     func keepSettings(of current: DesiredApp, in plan: inout RestorePlan, loading dumps: [SavedDump]) throws {
         let finished = current.finishedServices(status: context.apps.context.store.status)
         try plan.add(dumps, to: current.withOwnSettings, replacing: current, finished: finished)
-    }
-}
-
-extension BackupSettings {
-    /// Throws if `id` is the id of a backup that this location lacks, and the cluster has had another location.
-    func checkNotLeftBehind(_ id: String, in catalog: BackupCatalog) throws {
-        guard let formerURL, (try? catalog.candidates(at: id, for: nil)) == nil else { return }
-        throw StellarError(
-            .notFound,
-            "there is no backup \(quoted(id)) at \(location.url) (see: \(Remedy("backups", "list"))). Earlier backups "
-                + "are at \(formerURL). To use one, first go back to that location, with its password and credentials: "
-                + "\(Remedy("backups", "setup", formerURL))"
-        )
     }
 }
 

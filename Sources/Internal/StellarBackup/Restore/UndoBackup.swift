@@ -46,12 +46,15 @@ struct UndoBackup: Sendable {
     init?(before restore: AppRestore) async throws {
         guard case .save(let contents) = restore.undo else { return nil }
         let (context, app) = (restore.session.context, restore.plan.name)
-        (session, plan) = (restore.session, contents)
+        session = try restore.session.atOwnLocation()
+        plan = contents
         session.step("Backing up the current state of \(app)")
         do {
             let (settings, catalog) = (try context.settings(), try await session.catalog())
             if let id = restore.current?.restore?.undoBackup {
-                try settings.checkNotLeftBehind(id, in: catalog)
+                if let formerURL = settings.formerURL, !catalog.backups.contains(where: { $0.id == id }) {
+                    throw StellarError(.notFound, "the unfinished restore began its backup \(id) at \(formerURL)")
+                }
                 backup = try catalog.backup(at: id)
                 manifest = try await session.repository.manifest(of: backup)
             } else {

@@ -65,7 +65,8 @@ extension BackupSession {
     /// Adds records to the location, as the tags of a new snapshot. This works on append-only storage too.
     func record(_ retirements: [Retirement]) async throws {
         let tags = retirements.map(\.tag)
-        guard !tags.isEmpty else { return }
+        // After a rotation, the cluster has left this location, and no longer heeds its records.
+        guard !tags.isEmpty, context.cluster.store.backupSettings?.predatesRotation != true else { return }
         _ = try await repository.save(file: "retired.txt", tags: tags, progress: { _, _ in }) {
             try await $0(ByteBuffer(string: tags.joined(separator: "\n")))
         }

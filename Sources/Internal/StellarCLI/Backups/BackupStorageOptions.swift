@@ -20,6 +20,9 @@ struct BackupStorageOptions: ParsableArguments {
     @Option(help: .init("The SFTP server's public key. By default, its current key is pinned.", valueName: "file"))
     var sftpHostKey: String?
 
+    /// Whether any of the options is given.
+    var hasFiles: Bool { [passwordFile, certificateAuthority, sftpKey, sftpHostKey].contains { $0 != nil } }
+
     /// Collects the password and credentials.
     ///
     /// - Parameter needsPassword: whether to prompt for a password that was not given. Otherwise it stays empty.

@@ -49,9 +49,7 @@ struct BackupsSetup: Verb {
         if let url {
             request.storage = isOff ? .with { $0.url = url } : try options.storage(at: url, needsPassword: false)
             if !isOff { console.note("Testing the location") }
-        } else if [options.passwordFile, options.certificateAuthority, options.sftpKey, options.sftpHostKey].contains(
-            where: { $0 != nil })
-        {
+        } else if options.hasFiles {
             throw Failure("to change the credentials, also specify the location")
         }
         let storage = request.storage
@@ -62,7 +60,7 @@ struct BackupsSetup: Verb {
         let isDirectory = storage.url.hasPrefix("/")
         if isDirectory { console.note("Unless this directory is on another machine, it is lost with the server.") }
         let files = [("--sftp-key", options.sftpKey), ("--s3-ca", options.certificateAuthority)]
-        let flags = files.compactMap { flag, path in path.map { " \(flag) \($0.singleLine)" } }.joined()
+        let flags = files.compactMap { flag, path in path.map { " \(flag) \($0.singleLine.shellWord)" } }.joined()
         let credentials = options.sftpKey.map { "SSH key: \($0.singleLine)" } ?? "Your credentials for the storage"
         render(response) {
             """
@@ -74,7 +72,7 @@ struct BackupsSetup: Verb {
               Location: \(storage.url.singleLine)
               Password: \(storage.password.isEmpty ? response.password.singleLine : "the one that you supplied")
             \(isDirectory ? "" : "  \(credentials)\n")
-            To rebuild the cluster: sctl cluster init USER@HOST --restore \(storage.url.singleLine)\(flags)
+            To rebuild the cluster: sctl cluster init USER@HOST --restore \(storage.url.singleLine.shellWord)\(flags)
 
             """
         }
@@ -129,6 +127,7 @@ struct BackupsRestore: Verb {
               sctl backups restore shop.data --at 2027-01-31
               sctl backups restore shop --as shop-copy
               sctl backups restore shop --undo
+              sctl backups restore shop --from /mnt/nas/former --password-file former.txt
             """
     )
 
@@ -144,6 +143,9 @@ struct BackupsRestore: Verb {
     @Option(name: .customLong("as"), help: ArgumentHelp("Restore a copy under this name.", valueName: "name"))
     var newName: String?
     @Flag(help: "Go back to the state before the app's last restore. Repeat it to go back further.") var undo = false
+    @Option(help: ArgumentHelp("Read the backup from another location, without writing to it.", valueName: "url"))
+    var from: String?
+    @OptionGroup var storage: BackupStorageOptions
     @OptionGroup var replacement: ReplacementOptions
     @Flag(help: "With a volume, also go back to the version and secrets that match its data.") var withCode = false
     @Flag(help: "Restore only the app's pushed images, and leave it running.") var images = false
@@ -154,6 +156,7 @@ struct BackupsRestore: Verb {
     func validate() throws {
         if at == "" || newName == "" { throw ValidationError("--at and --as cannot be empty") }
         if undo, at != nil { throw ValidationError("--undo cannot be combined with --at") }
+        if from == nil, storage.hasFiles { throw ValidationError("a password or credentials need --from") }
     }
 
     func run() async throws {
@@ -164,6 +167,10 @@ struct BackupsRestore: Verb {
         options.newName = newName
         options.includesCode = withCode
         options.isImagesOnly = images
+        if let from {
+            let other: BackupStorage = try storage.storage(at: from, needsPassword: true)
+            options.location = .init(url: other.url, password: other.password, credentials: other.credentials)
+        }
         try await withOneConnection { [options] in
             try await restore(name, options, with: $0, isConfirmed: yes, isDryRun: dryRun)
         }

@@ -30,8 +30,13 @@ struct BackupService: Sendable {
                 operation(StellarMethods.Backups.verify) { (_: Google_Protobuf_Empty, requester, report) in
                     try await backups.verify(by: requester, report: report)
                 },
-                operation(StellarMethods.Backups.restore, backups.restore),
-                operation(StellarMethods.Backups.planRestore, isCoordinated: false, backups.planRestore),
+                operation(StellarMethods.Backups.restore, check: backups.context.checkNodesCanRestore, backups.restore),
+                operation(
+                    StellarMethods.Backups.planRestore,
+                    isCoordinated: false,
+                    check: backups.context.checkNodesCanRestore,
+                    backups.planRestore
+                ),
                 .unary(StellarMethods.Backups.reinstate) { (request: BackupReinstateRequest, _) in
                     try await backups.retirement.reinstate(request.node)
                 },
@@ -71,14 +76,18 @@ struct BackupService: Sendable {
         return client
     }
 
-    /// - Parameter isCoordinated: Whether the call goes to the node that coordinates backups.
+    /// - Parameters:
+    ///   - isCoordinated: Whether the call goes to the node that coordinates backups.
+    ///   - check: Runs on this node, before the call is forwarded.
     private func operation<Request: Message>(
         _ method: RPCMethod,
         isCoordinated: Bool = true,
+        check: (@Sendable (Request) async throws -> Void)? = nil,
         _ body: @escaping @Sendable (Request, Requester, @escaping BackupReporter) async throws -> Void
     ) -> RPCMethodHandler {
         .serverStreaming(method) { (request: Request, writer: RPCResponseWriter<BackupEvent>, call) in
             let requester = try permissions.requester(of: call)
+            try await check?(request)
             guard isCoordinated, let other = try await activeNode(for: call, by: requester) else {
                 return try await ProgressRelay.run({ try await body(request, requester, $0) }) {
                     try await writer.send($0)

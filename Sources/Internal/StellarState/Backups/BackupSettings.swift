@@ -27,6 +27,8 @@ package struct BackupSettings: Sendable, Hashable, Codable {
     /// Whether the cluster's keys were rotated after setup. No backup is made then, because a removed node knows the
     /// password and could read the new keys from it.
     package var predatesRotation = false
+    /// The backups from before the last rotation; nil if there was none before this setup.
+    package var exposed: ExposedBackups?
 
     package init(location: BackupLocation, series: Int64) {
         self.location = location
