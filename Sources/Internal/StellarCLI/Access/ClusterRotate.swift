@@ -11,9 +11,11 @@ struct ClusterRotate: Verb {
         usage: "sctl [global options] cluster rotate [--force | --gossip-key]",
         discussion: """
             Run this after removing a node, or if someone may have copied a node's keys. All \
-            logins and tokens stop working, and the admission window closes. The daemons and proxies restart, while containers keep running. Clients that trust \
+            logins and tokens stop working, and the admission window closes. The daemons restart, and then the proxies, one at a time. \
+            Containers keep running. Clients that trust \
             the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
-            key. Backups are paused until you run 'sctl backups setup' again, because removed nodes know their password.
+            key. Backups are paused until you choose a new location with 'sctl backups setup', because removed nodes know \
+            the password of the old one.
             """
     )
 

@@ -156,11 +156,18 @@ package struct CaddyStorage: Sendable {
         }
     }
 
+    private static let generationMarker: String = "authority-generation"
+
+    /// Whether the storage has a CA for private names that does not belong to this generation.
+    func hasAuthority(before generation: String) -> Bool {
+        hasAuthority && text(of: Self.generationMarker) != generation
+    }
+
     /// Removes the CA for private names and its certificates, unless they belong to this generation.
     ///
     /// - Returns: whether a CA was removed.
     func discardAuthority(before generation: String) throws -> Bool {
-        let marker = "authority-generation"
+        let marker: String = Self.generationMarker
         guard text(of: marker) != generation else { return false }
         let hadAuthority = hasAuthority
         try modify { try Disk.removeDirectory("\($0)/\(SharedStoragePath.authority)") }

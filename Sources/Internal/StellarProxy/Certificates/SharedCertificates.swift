@@ -43,6 +43,12 @@ package actor SharedCertificates {
     private var keepsAuthority = true
     /// The generation of the CA for private names; empty until the first rotation.
     private var generation = ""
+    /// When this node began to wait for its turn to replace that CA; nil if it is not waiting.
+    private var turnAwaitedSince: ContinuousClock.Instant?
+    /// Whether the CA was discarded, and Caddy has yet to start without it.
+    private var awaitsRestart: Bool = false
+    /// Whether Caddy is about to start, so that a new CA interrupts nothing.
+    private var isPreparing: Bool = false
     /// Whether Caddy may have a certificate in memory that another node has replaced early.
     private var hasStaleCertificate = false
     private var lastRestart: ContinuousClock.Instant?
@@ -101,9 +107,12 @@ package actor SharedCertificates {
         let keys = await keys().map(Self.storageKey)
         guard let key = keys.first else { return false }
         if keys != knownKeys { (knownKeys, known) = (keys, [:]) }
-        var hasNewAuthority = try kind == nil && discardReplacedAuthority()
-        var here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind }
-        let shared = readShared(keys).filter { $0.key.kind == kind ?? $0.key.kind }
+        var hasNewAuthority: Bool = false
+        if kind == nil { hasNewAuthority = try await discardReplacedAuthority() }
+        // A replaced CA must not be shared again.
+        let skipped: SharedStoragePath.Kind? = turnAwaitedSince == nil ? nil : .authority
+        var here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind && $0.key.kind != skipped }
+        let shared = readShared(keys).filter { $0.key.kind == kind ?? $0.key.kind && $0.key.kind != skipped }
         // File timestamps have a resolution of a few milliseconds. If two CAs have the same timestamp, keep the one in
         // the store.
         for (place, date) in here where place.kind == .authority && shared[place] == date {
@@ -181,10 +190,21 @@ package actor SharedCertificates {
         return true
     }
 
-    /// - Returns: whether this node had a CA of an earlier generation.
-    private func discardReplacedAuthority() throws -> Bool {
+    /// - Returns: whether this node had a CA of an earlier generation, and its turn to replace that CA has come.
+    private func discardReplacedAuthority() async throws -> Bool {
         guard let newest = store.get(.only, from: Tables.proxyGeneration), newest != generation else { return false }
+        if !isPreparing, storage.hasAuthority(before: newest) {
+            let start: ContinuousClock.Instant = turnAwaitedSince ?? clock.now
+            turnAwaitedSince = start
+            let live: [String] = await nodes()
+            let pending: [String] = store.machines.filter { store.get($0, from: Tables.nodeProxyGeneration) != newest }
+            guard AuthorityTurn.isDue(for: store.node, pending: pending, live: live, waited: clock.now - start) else {
+                return false
+            }
+        }
         let wasDiscarded = try storage.discardAuthority(before: newest)
+        turnAwaitedSince = nil
+        awaitsRestart = wasDiscarded
         generation = newest
         known = [:]
         return wasDiscarded
@@ -242,6 +262,8 @@ package actor SharedCertificates {
     package func announce(_ readiness: ProxyReadiness?) async {
         // The next pass tries again.
         try? await store.update(store.node, in: Tables.nodeProxy, to: readiness)
+        guard readiness == .running, !awaitsRestart, !generation.isEmpty else { return }
+        try? await store.update(store.node, in: Tables.nodeProxyGeneration, to: generation)
     }
 
     /// The live nodes that can order certificates.
@@ -265,9 +287,15 @@ package actor SharedCertificates {
     package func prepare() async {
         // Any order in progress was lost when the previous Caddy process exited.
         retry()
+        isPreparing = true
+        defer {
+            isPreparing = false
+            awaitsRestart = false
+        }
         _ = await synchronize()
         hasStaleCertificate = false
-        guard !(await keys().isEmpty) else { return }
+        // After a rotation, the other proxies wait for this one, so none of them would create the CA.
+        guard !awaitsRestart, !(await keys().isEmpty) else { return }
         let end = clock.now + Self.authorityLimit
         while !storage.hasAuthority, clock.now < end {
             let node = CertificateOrders.node(for: "", among: await ableNodes(), turn: 0)

@@ -20,7 +20,7 @@ package enum Tables {
         secrets.layout, secretValues.layout, secretSalts.layout, secretTrash.layout, pushedImages.layout,
         registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout,
+        nodeAddresses.layout, nodeTunnels.layout, nodeGroups.layout, nodeProxyGeneration.layout,
         replicas.layout, networkMembers.layout, jobRuns.layout, nodeLabels.layout, outOfMemoryKills.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout, hostPaths.layout,
         volumeBackups.layout,
@@ -120,6 +120,8 @@ package enum Tables {
     package static let nodeAddresses: Table<String, NodeAddresses> = nodeTable("addresses/")
     /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
+    /// The ``proxyGeneration`` whose CA each node's proxy serves with.
+    package static let nodeProxyGeneration: Table<String, String> = nodeTable("proxy-generation/")
     /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
     package static let nodeSchedule: Table<String, NodeSchedule> = nodeTable("schedule/")
     /// The changes that `sctl node label` made to each node's labels. Any node may write these too.
