@@ -198,6 +198,11 @@ import Testing
         }
     }
 
+    @Test func refusesASubpathInTheShortSyntax() {
+        let text = "services: {a: {image: x, volumes: ['v:/d:subpath=www']}}"
+        expect(load(text), toFailWith: ["compose.yaml:1:36: services.a.volumes[0]: a subpath needs the long syntax"])
+    }
+
     @Test func refusesAHugeFile() {
         let text = String(repeating: String(repeating: "#", count: 1024), count: 100 << 10)
         expect(load(text), toFailWith: ["cannot read compose.yaml: it is larger than"])

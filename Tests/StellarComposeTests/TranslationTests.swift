@@ -143,6 +143,7 @@ struct TranslationTests {
         ),
         ("healthcheck: {disable: true}", #""health_check": {"type": "none"}"#),
         ("logging: {options: {max-size: 10m, max-file: '3'}}", #""logging": {"max_size": "10MiB", "max_files": 3}"#),
+        ("logging: {driver: none}", #""keep_logs": false"#),
         (
             "deploy: {replicas: 3, update_config: {order: stop-first}}",
             #""replicas": 3, "update": {"order": "stop_first"}"#
@@ -289,6 +290,32 @@ struct TranslationTests {
             $0.volumes.map { "\($0.name) \($0.destination) \($0.readOnly)" }
         }
         #expect(mounts == [["dir /app false", "dir-pub-static /app/pub/static false"], ["dir-pub-static /s true"]])
+    }
+
+    @Test(arguments: [
+        ("{type: volume, source: there, target: /d, volume: {subpath: www}}", "\"/srv/www\""),
+        ("{type: volume, source: here, target: /d, volume: {subpath: www}}", "here/www"),
+        ("{type: bind, source: /srv, target: /d, volume: {subpath: www}}", "\"/srv/www\""),
+        ("{type: bind, source: ./here, target: /d, volume: {subpath: www}}", "here/www"),
+        ("{type: bind, source: /srv, target: /d, bind: {subpath: www}}", "not a supported key"),
+        ("{type: tmpfs, target: /d, volume: {subpath: www}}", "remove it"),
+    ])
+    func aSubpathThatCannotBeHonouredIsRefused(mount: String, advice: String) {
+        let errors = translate(
+            """
+            services: {a: {image: x, volumes: [\(mount)]}}
+            volumes:
+              here: {driver_opts: {type: none, o: bind, device: /my_shop/here}}
+              there: {driver_opts: {type: none, o: bind, device: /srv}}
+            """
+        ).messages(.error)
+        #expect(errors.count == 1 && errors[0].contains(advice), "\(errors)")
+    }
+
+    @Test(arguments: ["source: v, ", ""]) func aManagedVolumeKeepsItsSubpath(source: String) throws {
+        let mount = "{type: volume, \(source)target: /d, volume: {subpath: www}}"
+        let app = try translate("services: {a: {image: x, volumes: [\(mount)]}}\nvolumes: {v: }").app()
+        #expect(app.services[0].volumes.map(\.subpath) == ["www"])
     }
 
     @Test func externalAndBoundVolumes() throws {

@@ -45,6 +45,9 @@ extension Normalizer {
             case "private", "rprivate", "shared", "rshared", "slave", "rslave":
                 set("propagation", to: .string(option), in: "bind")
             case "cached", "delegated", "consistent": mount[key: "consistency"] = place.node.with(.string(option))
+            // Ignoring Podman's option would mount the whole volume.
+            case _ where option.hasPrefix("subpath=") || option.hasPrefix("volume-subpath="):
+                return context.reject(place, "a subpath needs the long syntax, with volume: {subpath: PATH}")
             default: context.warn("the unknown mount option \(quoted(option)) has no effect; remove it", at: place)
             }
         }

@@ -25,6 +25,7 @@ extension ServiceTranslator {
                 )
             }
             let source = mount["source"]?.text ?? ""
+            guard checkSubpath(of: mount, from: source) else { continue }
             switch mount["type"]?.text {
             // Coolify's templates give a file's content in the mount.
             case _ where mount["content"] != nil: ship(mount.with(["content": mount["content"]?.asString]), as: mount)
@@ -38,6 +39,22 @@ extension ServiceTranslator {
             default: diagnostics.refuse(mount, "must have the type volume, bind or tmpfs")
             }
         }
+    }
+
+    /// Refuses a subpath of anything but a volume that Stellar manages. In a directory of the node or the project, a link could
+    /// lead it anywhere.
+    private mutating func checkSubpath(of mount: ComposeValue, from source: String) -> Bool {
+        guard let subpath = mount["volume"]?["subpath"], !subpath.text.isEmpty else { return true }
+        let isVolume: Bool = mount["type"]?.text == "volume" && mount["content"] == nil
+        let device: String? = isVolume ? project.root["volumes"]?[source]?.boundDevice : nil
+        guard !isVolume || device != nil else { return true }
+        let directory: String? = device ?? (mount["type"]?.text == "bind" && mount["content"] == nil ? source : nil)
+        let advice: String =
+            directory.map { "use a bind mount with the source \(quoted("\($0)/\(subpath.text)")) instead" }
+            ?? "remove it"
+        let subject: String = isVolume ? "a volume that \"driver_opts\" bind to a path" : "this type of mount"
+        diagnostics.refuse(subpath, "is not supported for \(subject); \(advice)")
+        return false
     }
 
     mutating func tmpfs(_ value: ComposeValue) {
