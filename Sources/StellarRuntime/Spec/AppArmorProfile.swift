@@ -8,7 +8,18 @@ import StellarSystem
 package enum AppArmorProfile {
     package static let name = "stellar-default"
 
-    static let text = """
+    /// The socket families that seccomp blocks too. It cannot see the family in the 32-bit socketcall(2).
+    private static let networkRules: String = "deny network alg, deny network vsock,"
+
+    /// The forms of the profile, the best one first. A parser rejects a whole profile for one name that it does not know.
+    ///
+    /// Without the `abi` line, AppArmor 3 may leave out the network rules for a mainline kernel.
+    static let texts: [String] = [
+        "abi <abi/3.0>,\n" + text(adding: networkRules), text(adding: networkRules), text(adding: ""),
+    ]
+
+    private static func text(adding rules: String) -> String {
+        """
         profile \(name) flags=(attach_disconnected,mediate_deleted) {
           capability,
           dbus,
@@ -18,6 +29,7 @@ package enum AppArmorProfile {
           signal,
           umount,
           unix,
+          \(rules)
           deny mount,
           deny /proc/{kcore,sysrq-trigger} rwklx,
           deny /proc/sys/{fs,vm}/** w,
@@ -27,6 +39,7 @@ package enum AppArmorProfile {
         }
 
         """
+    }
 
     /// Whether the kernel enforces AppArmor.
     package static var isSupported: Bool { ProcFile.read("/sys/module/apparmor/parameters/enabled") == "Y\n" }
@@ -44,7 +57,21 @@ package enum AppArmorProfile {
             throw StellarError(.failedPrecondition, "apparmor_parser is not installed")
         }
         let arguments = [parser, "--replace", "--skip-cache"]
-        let end = try await HostProgram.run("apparmor_parser", command: arguments, input: Array(text.utf8))
-        guard end.status == 0 else { throw end.failure }
+        try await loadFirst { text in
+            let end = try await HostProgram.run("apparmor_parser", command: arguments, input: Array(text.utf8))
+            guard end.status == 0 else { throw end.failure }
+        }
+    }
+
+    /// Loads the best form that `parse` accepts. Throws if that form lacks the network rules, although it is then loaded.
+    static func loadFirst(with parse: (String) async throws -> Void) async throws {
+        for text in texts.dropLast() {
+            if (try? await parse(text)) != nil { return }
+        }
+        try await parse(texts[texts.count - 1])
+        throw StellarError(
+            .failedPrecondition,
+            "apparmor_parser cannot deny AF_ALG and AF_VSOCK, so the profile lacks those rules; upgrade AppArmor"
+        )
     }
 }

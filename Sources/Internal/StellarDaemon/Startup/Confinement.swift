@@ -40,7 +40,8 @@ enum Confinement {
         guard getenv(mark) == nil else { return }
         // Load modules first: with legacy iptables, the kernel autoloads them only for a process that may load modules.
         await HostModules.load()
-        do { if !AppArmorProfile.isLoaded { try await AppArmorProfile.load() } } catch {
+        // The loaded profile may be from an earlier release. The systemd unit replaces it, because there the daemon may not.
+        do { if !HostMounts.areSeparate || !AppArmorProfile.isLoaded { try await AppArmorProfile.load() } } catch {
             logger.warning("cannot load the AppArmor profile for containers", metadata: ["reason": "\(error)"])
         }
         // Disable core dumps. The daemon, Caddy and credential helpers all hold keys in memory.
