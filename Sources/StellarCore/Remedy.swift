@@ -33,11 +33,13 @@ public struct Remedy: Sendable, Hashable, CustomStringConvertible {
 
     /// Returns the command for a shell, with `options` before the arguments.
     public func commandLine(options: [String] = []) -> String {
-        let words = (options + arguments).map { word in
-            guard word.isEmpty || !word.utf8.allSatisfy(Self.plain.contains) else { return word }
-            return "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
-        }
-        return "sctl " + words.joined(separator: " ")
+        "sctl " + (options + arguments).map(Self.shellWord).joined(separator: " ")
+    }
+
+    /// Quotes a word if a shell would interpret it.
+    package static func shellWord(_ word: String) -> String {
+        guard word.isEmpty || !word.utf8.allSatisfy(plain.contains) else { return word }
+        return "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 
     /// The form that messages contain.

@@ -4,4 +4,10 @@ extension String {
     package var shellQuoted: String {
         "'" + unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
+
+    /// Like ``shellQuoted``, but unchanged if a shell needs no quotes. Use it for the commands that a message suggests.
+    package var shellWord: String {
+        let plain: String = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:@_"
+        return !isEmpty && utf8.allSatisfy({ plain.utf8.contains($0) }) ? self : shellQuoted
+    }
 }

@@ -34,7 +34,10 @@ package enum Disk {
     package static func requireSecret(_ path: String) throws(StartError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
-        throw StartError("\(path) is readable by all users; run: chmod 600 \(path)", status: .badConfiguration)
+        throw StartError(
+            "\(path) is readable by all users; run: chmod 600 \(Remedy.shellWord(path))",
+            status: .badConfiguration
+        )
     }
 
     /// Returns the last bytes of a file, or an empty array if the file does not exist.

@@ -61,11 +61,12 @@ struct ProjectComparison {
                 "unknown, so Git cannot tell whether it includes \($0.abbreviated), which is running"
             }
         }
-        guard let running = old?.commit else { return commit.summary }
+        let summary: String = commit.summary.withoutRemedies
+        guard let running = old?.commit else { return summary }
         return switch relation {
-        case .ahead(let count) where count > 1: "\(commit.summary), and \(count - 1) more"
-        case .unknown: "\(commit.summary). Git cannot tell whether it includes \(running.abbreviated), which is running"
-        default: commit.summary
+        case .ahead(let count) where count > 1: "\(summary), and \(count - 1) more"
+        case .unknown: "\(summary). Git cannot tell whether it includes \(running.abbreviated), which is running"
+        default: summary
         }
     }
 

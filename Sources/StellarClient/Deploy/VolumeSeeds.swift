@@ -23,8 +23,7 @@ public enum ConflictResolution: String, Sendable, CaseIterable {
 extension UntrackedFiles {
     /// The option of `sctl deploy` that makes this choice for a mount.
     package func flag(for source: String) -> String {
-        let isPlain = source.allSatisfy { $0.isLetter || $0.isNumber || "./-_".contains($0) }
-        return "--untracked \(isPlain ? source : source.shellQuoted)=\(rawValue)"
+        "--untracked \(source.shellWord)=\(rawValue)"
     }
 }
 

@@ -47,12 +47,6 @@ package struct FileSelection: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-extension String {
-    fileprivate var shellWord: String {
-        Name.isWord(self, marks: "./_-") ? self : shellQuoted
-    }
-}
-
 /// A value that a project takes from outside its compose files: a variable, or a secret's file.
 package struct ProjectInput: Sendable, Hashable {
     /// The variable's name, or `secret NAME`.

@@ -31,13 +31,17 @@ struct ApplicationsHistory: AppVerb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
+    @OptionGroup var values: ValuesOption
 
     @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func run(with client: ClusterClient) async throws {
-        let versions = try await client.listVersions(of: resolver(project).target(name, for: .app))
-        try render(gathered: versions) { Self.table(versions.items, now: Int64(time(nil))) }
+        let versions = try await client.listVersions(
+            of: resolver(project).target(name, for: .app),
+            showingValues: values.showValues
+        )
+        try Console.verbatim { try render(gathered: versions) { Self.table(versions.items, now: Int64(time(nil))) } }
     }
 
     /// Formats the revision table. `now` is in seconds since 1970.
@@ -91,6 +95,7 @@ struct ApplicationsRollback: AppVerb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var project: ProjectOption
+    @OptionGroup var values: ValuesOption
     @OptionGroup var sites: SitesOption
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
@@ -147,7 +152,12 @@ struct ApplicationsRollback: AppVerb {
             )
         }
         let allowsEmptyVolumes = allow.contains(.emptyVolumes)
-        let plan = try await client.plan(rollingBack: name, to: version, allowingEmptyVolumes: allowsEmptyVolumes)
+        let plan = try await client.plan(
+            rollingBack: name,
+            to: version,
+            allowingEmptyVolumes: allowsEmptyVolumes,
+            showingValues: values.showValues
+        )
         if let risk = plan.migrationRisk { console.warn(risk) }
         guard !dry.dryRun else { return show(plan) }
         let asks = plan.migrationRisk != nil && !yes

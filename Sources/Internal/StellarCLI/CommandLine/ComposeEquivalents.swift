@@ -17,7 +17,7 @@ enum ComposeEquivalents {
 
     /// - Parameter services: The user's arguments, for the advice.
     static func command(_ name: String, services: [String]) -> Equivalent? {
-        let all = services.map { " \($0)" }.joined()
+        let all = services.map { " \(Remedy.shellWord($0).withoutRemedies)" }.joined()
         let one = services.first ?? "SERVICE"
         return switch name {
         case "up": .use(["deploy", "--start", "--follow"])

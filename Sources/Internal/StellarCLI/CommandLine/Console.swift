@@ -53,7 +53,7 @@ struct Console: Sendable {
 
     /// Asks a question on stderr, and returns the answer in lower case and without white space.
     func ask(_ question: String) -> String {
-        (writeImportant ?? writeError)("\(remedies.render(question)) ")
+        (writeImportant ?? writeError)("\(remedies.render(question).withoutControls) ")
         return readLine()?.lowercased().filter { !$0.isWhitespace } ?? ""
     }
 
@@ -86,11 +86,18 @@ struct Console: Sendable {
     /// Renders the remedies in messages. Data, such as JSON or a container's output, does not go through it.
     var remedies = RemedyRenderer()
 
+    /// Runs code that prints users' data, such as DNS records, so that none of it is taken for a remedy.
+    static func verbatim<Result>(_ body: () throws -> Result) rethrows -> Result {
+        var console: Console = current
+        console.remedies.isVerbatim = true
+        return try $current.withValue(console, operation: body)
+    }
+
     /// Writes human-readable text to stdout.
-    func show(_ text: String) { writeOut(remedies.render(text)) }
+    func show(_ text: String) { writeOut(remedies.render(text).withoutControls) }
 
     /// Writes a message to stderr.
-    func note(_ line: String) { writeError(remedies.render(line) + "\n") }
+    func note(_ line: String) { writeError(remedies.render(line).withoutControls + "\n") }
 
     /// Prints a warning to stderr, even with `--quiet`.
     func warn(_ text: String) {

@@ -10,12 +10,14 @@ struct RemedyRenderer {
     var project: [String] = []
     /// Whether the remedies name services without their app. If not, only a deploy needs the project.
     var hasShortNames = false
+    /// Whether the text is data, in which nothing is a remedy.
+    var isVerbatim: Bool = false
 
     /// The commands that choose a cluster themselves.
     private static let clusterChoices = [["--context"], ["context"], ["login"], ["cluster", "init"]]
 
     func render(_ message: String) -> String {
-        Remedy.replacing(in: message) { $0.commandLine(options: options(for: $0.arguments)) }
+        isVerbatim ? message : Remedy.replacing(in: message) { $0.commandLine(options: options(for: $0.arguments)) }
     }
 
     private func options(for arguments: [String]) -> [String] {

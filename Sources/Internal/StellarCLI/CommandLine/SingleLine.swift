@@ -12,6 +12,16 @@ extension String {
         }
         return String(out)
     }
+
+    /// Like ``singleLine``, but keeps line feeds and tabs.
+    var withoutControls: String {
+        guard unicodeScalars.contains(where: { $0.isControl && $0 != "\n" }) else { return self }
+        var out: String.UnicodeScalarView = String.UnicodeScalarView()
+        for scalar in unicodeScalars where scalar != "\r" {
+            out.append(scalar.isControl && scalar != "\n" && scalar != "\t" ? "\u{FFFD}" : scalar)
+        }
+        return String(out)
+    }
 }
 
 extension Unicode.Scalar {

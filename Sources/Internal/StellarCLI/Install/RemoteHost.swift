@@ -213,7 +213,7 @@ final class RemoteHost {
         }
         let message =
             directory == nil
-            ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name)\" works"
+            ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name.shellWord)\" works"
             : "lost the connection to \(name); it is safe to run this command again"
         throw Failure(message, status: .unavailable)
     }

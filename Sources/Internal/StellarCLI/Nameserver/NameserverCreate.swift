@@ -89,6 +89,7 @@ struct NameserverCreate: Verb {
             let different = others.filter { (try? Record($0)) != record }
             try await client.nameserver.create(record.name, different + [NameserverRecord(record)])
         }
-        report(record.name, "created", "added \(record.name)=\(record.value) (\(self.record.type))")
+        let text: String = "added \(record.name)=\(record.value) (\(self.record.type))".singleLine
+        Console.verbatim { report(record.name, "created", text) }
     }
 }

@@ -29,6 +29,6 @@ struct NameserverDelete: Verb {
         let name = name ?? ""
         let type = try record.recordType
         try await withClient { try await $0.nameserver.delete(name, type: type) }
-        report(name, "deleted", "removed \(name) (\(record.type))")
+        Console.verbatim { report(name, "deleted", "removed \(name) (\(record.type))".singleLine) }
     }
 }

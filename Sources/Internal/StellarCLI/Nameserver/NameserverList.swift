@@ -36,7 +36,7 @@ struct NameserverList: Verb {
         let records = try await withClient { try await $0.nameserver.list() }
             .filter { wanted == nil || $0.type == wanted }
         let sorted = Self.sorted(records)
-        render(sorted) { Self.table(sorted) }
+        Console.verbatim { render(sorted) { Self.table(sorted) } }
     }
 
     static func table(_ records: [NameserverRecord]) -> String {

@@ -38,11 +38,13 @@ struct NameserverLookup: Verb {
 
     func run() async throws {
         let response = try await withClient { try await $0.nameserver.resolve(name ?? "", type: type, app: app) }
-        render(response) {
-            guard !response.answers.isEmpty else { return "" }
-            var table = Table("NAME", "TTL", "TYPE", "VALUE")
-            for answer in response.answers { table.add(answer.name, "\(answer.ttl)", answer.type, answer.value) }
-            return table.text
+        Console.verbatim {
+            render(response) {
+                guard !response.answers.isEmpty else { return "" }
+                var table = Table("NAME", "TTL", "TYPE", "VALUE")
+                for answer in response.answers { table.add(answer.name, "\(answer.ttl)", answer.type, answer.value) }
+                return table.text
+            }
         }
         let explanation = "\(response.code): \(response.explanation)"
         guard !response.answers.isEmpty else { throw Failure(explanation, status: .notFound) }

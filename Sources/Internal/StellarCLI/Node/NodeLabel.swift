@@ -66,6 +66,6 @@ struct NodeLabel: Verb {
         guard let node = nodes.first(where: { $0.id == request.node }) else {
             throw Failure("there is no node \(request.node); see: \(Remedy("node", "list"))", status: .notFound)
         }
-        render(node.labels) { Labels(node.labels).list.map { $0.singleLine + "\n" }.joined() }
+        Console.verbatim { render(node.labels) { Labels(node.labels).list.terminated } }
     }
 }

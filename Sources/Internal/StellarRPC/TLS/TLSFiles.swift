@@ -106,7 +106,10 @@ enum TLSFiles {
     private static func checkPrivate(_ path: String) throws(RPCTLSError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
-        throw RPCTLSError(.configuration, "every user of this host can read the key \(path); run: chmod 600 \(path)")
+        throw RPCTLSError(
+            .configuration,
+            "every user of this host can read the key \(path); run: chmod 600 \(path.shellWord)"
+        )
     }
 }
 
