@@ -122,10 +122,10 @@ final class NameserverDriver {
         _ finish: @escaping (Forwarding.Outcome) -> Void
     ) {
         var query = query
-        query.ownServers =
-            rules.sources.zone.resolution(of: address)?.servers.prefix(Forwarding.maximumServers).compactMap {
-                DNSUpstream($0)
-            } ?? []
+        if let own = rules.sources.zone.resolution(of: address), !own.servers.isEmpty {
+            query.ownServers = own.servers.prefix(Forwarding.maximumServers).compactMap { DNSUpstream($0) }
+            query.namespace = own.namespace
+        }
         if let known = cache.response(for: query, now: .now) { return finish(.response(known)) }
         guard waiting.take(address) else { return finish(unanswered(query, .failure(.serverFailure))) }
         if let shared = pending[query] { return shared.clients.append((address, finish)) }
@@ -152,7 +152,13 @@ final class NameserverDriver {
             for client in state.clients { client.finish(outcome) }
         case .send(let server, let transport, let bytes):
             var next: Forwarding.Effect?
-            let exchange = UpstreamExchange.run(bytes, to: server, over: transport, on: eventLoop) { [self] message in
+            let exchange = UpstreamExchange.run(
+                bytes,
+                to: server,
+                over: transport,
+                from: query.namespace,
+                on: eventLoop
+            ) { [self] message in
                 next = state.forwarding.received(message, using: &generator)
                 return next != nil
             }

@@ -120,8 +120,12 @@ package struct ClientResolution: Sendable, Hashable, Codable {
     package var servers: [String]
     /// The search domains.
     package var domains: [String]
+    /// The path of the network namespace from which ``servers`` are queried; nil for the host's. The container's firewall rules
+    /// then apply, so that it cannot use the nameserver to reach a server that it could not reach itself.
+    package var namespace: String?
 
-    package init(servers: [String], domains: [String]) {
+    package init(servers: [String], domains: [String], namespace: String? = nil) {
+        self.namespace = namespace
         self.servers = servers
         self.domains = domains
     }

@@ -1,3 +1,5 @@
+import CStellarLinux
+import Glibc
 import NIOCore
 import NIOPosix
 
@@ -8,10 +10,13 @@ import NIOPosix
 enum UpstreamExchange {
     /// Sends the query and passes each response to `accept` until it returns true. The future fails if the server is
     /// unreachable, closes the connection or times out. Runs on `eventLoop`.
+    ///
+    /// - Parameter namespace: The path of the network namespace to send from; nil for that of this process.
     static func run(
         _ bytes: [UInt8],
         to server: DNSUpstream,
         over transport: Forwarding.Transport,
+        from namespace: String? = nil,
         on eventLoop: any EventLoop,
         accept: @escaping (([UInt8]) -> Bool)
     ) -> EventLoopFuture<Void> {
@@ -32,12 +37,15 @@ enum UpstreamExchange {
         let limit = TimeAmount.milliseconds(Forwarding.timeoutMilliseconds)
         do {
             let address = try SocketAddress(ipAddress: server.host, port: server.port)
+            let descriptor: Int32? = try namespace.map { try openSocket(in: $0, to: address, over: transport) }
             switch transport {
             case .datagram:
-                connected = DatagramBootstrap(group: eventLoop).channelInitializer(initializer).connect(to: address)
+                let bootstrap: DatagramBootstrap = DatagramBootstrap(group: eventLoop).channelInitializer(initializer)
+                connected = descriptor.map { bootstrap.withBoundSocket($0) } ?? bootstrap.connect(to: address)
             case .stream:
-                connected = ClientBootstrap(group: eventLoop).connectTimeout(limit).channelInitializer(initializer)
-                    .connect(to: address)
+                let bootstrap: ClientBootstrap = ClientBootstrap(group: eventLoop).connectTimeout(limit)
+                    .channelInitializer(initializer)
+                connected = descriptor.map { bootstrap.withConnectedSocket($0) } ?? bootstrap.connect(to: address)
             }
         } catch {
             done.fail(error)
@@ -50,6 +58,23 @@ enum UpstreamExchange {
             connected.whenSuccess { $0.close(promise: nil) }
         }
         return done.futureResult
+    }
+
+    /// Opens a socket in a network namespace, and starts to connect it. A write waits until the connection is established.
+    private static func openSocket(
+        in namespace: String,
+        to address: SocketAddress,
+        over transport: Forwarding.Transport
+    ) throws -> Int32 {
+        let type: UInt32 = (transport == .stream ? SOCK_STREAM : SOCK_DGRAM).rawValue | SOCK_NONBLOCK.rawValue
+        let descriptor: Int32 = CStellar_netns_socket(namespace, address.protocol.rawValue, Int32(type), 0)
+        guard descriptor >= 0 else { throw SystemCallError(-descriptor, "open a socket in \(namespace)") }
+        let failure: Int32 = address.withSockAddr { Glibc.connect(descriptor, $0, socklen_t($1)) == 0 ? 0 : errno }
+        guard failure == 0 || failure == EINPROGRESS else {
+            Glibc.close(descriptor)
+            throw SystemCallError(failure, "connect to \(address)")
+        }
+        return descriptor
     }
 
     /// The server did not respond in time.

@@ -9,6 +9,8 @@ struct UpstreamQuery: Hashable, Sendable {
     private let wantsSignatures: Bool
     /// The client's own upstream servers; empty for the host's. Clients with different servers never share responses.
     var ownServers: [DNSUpstream] = []
+    /// See ``ClientResolution/namespace``. It keeps a container from getting the cached responses of another one.
+    var namespace: String?
 
     /// - Parameter target: replaces the client's name, see ``NameserverMachine/Decision/follow``.
     init(_ query: DNSQuery, target: DNSName? = nil) {

@@ -38,6 +38,7 @@ package actor ServiceAddresses {
         allocator: IPAllocator,
         network: ContainerNetwork,
         nameserver: NodeNameserver,
+        visitors: any VisitorRegistry,
         clock: HostClock,
         logger: Logger
     ) {
@@ -53,6 +54,7 @@ package actor ServiceAddresses {
             directory: directory,
             owners: allocator.owners,
             network: network,
+            visitors: visitors,
             clock: clock,
             logger: logger
         )
@@ -81,7 +83,7 @@ package actor ServiceAddresses {
 
     private func updateInTurn() async throws {
         let containers = localContainers()
-        directory.zone.apply(.resolvers(Self.resolvers(of: containers)))
+        directory.zone.apply(.resolvers(resolvers(of: containers)))
         let reachable = await members.reachableServices()
         let used = reachable.union(await allocator.assignedServices)
         let services = allServices().filter { used.contains($0.name) }
@@ -142,15 +144,18 @@ package actor ServiceAddresses {
     }
 
     /// The `dns` and `dns_search` settings of the containers that have any.
-    static func resolvers(of containers: [IPv4Address: Service]) -> [IPv4Address: ClientResolution] {
+    private func resolvers(of containers: [IPv4Address: Service]) -> [IPv4Address: ClientResolution] {
+        let owners: [IPv4Address: ContainerID] = allocator.owners.all
+        // Both addresses mean the nameserver itself.
+        let itself: [String?] = ["127.0.0.11", network.subnet?.gateway?.description]
         var resolvers: [IPv4Address: ClientResolution] = [:]
         for (address, service) in containers where !service.dnsServers.isEmpty || !service.dnsSearchDomains.isEmpty {
-            // 127.0.0.11 is the nameserver itself. Other loopback addresses mean a DNS server inside the container.
-            let servers = service.dnsServers.filter { $0 != "127.0.0.11" }.map { server in
-                let isLoopback = server.hasPrefix("127.") || server == "::1"
-                return isLoopback && service.networkMode != .host ? address.description : server
-            }
-            resolvers[address] = ClientResolution(servers: servers, domains: service.dnsSearchDomains)
+            guard let owner = owners[address] else { continue }
+            resolvers[address] = ClientResolution(
+                servers: service.dnsServers.filter { !itself.contains($0) },
+                domains: service.dnsSearchDomains,
+                namespace: service.networkMode == .host ? nil : network.namespacePath(owner.description)
+            )
         }
         return resolvers
     }
