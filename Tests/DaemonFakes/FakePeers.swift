@@ -27,6 +27,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterBackend, LeaseBackend {
     func isCutOff() -> Bool { false }
     func checkProxySettings(of app: App) {}
     func conflicts(with ports: [PublishedPort], on nodes: Set<String>) -> [PortConflict] { [] }
+    func firewalled(_ ports: [PublishedPort], on nodes: Set<String>) -> [String: Set<String>] { [:] }
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
     func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] {

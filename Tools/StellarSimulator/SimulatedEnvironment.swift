@@ -105,6 +105,8 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
         }
     }
 
+    func firewalled(_ ports: [PublishedPort], on nodes: Set<String>) -> [String: Set<String>] { [:] }
+
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
 
     func conflicts(with ports: [PublishedPort], on names: Set<String>) async -> [PortConflict] {

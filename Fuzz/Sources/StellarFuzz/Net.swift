@@ -147,6 +147,11 @@ private func fuzzForwarding(
         let saved = FirewallTables(text)
         _ = firewall.changes(from: saved)
         _ = firewall.removal(from: saved)
+        var host = HostFirewall(entrances: [.init(interface: "eth0", address: subnet.network, isUplink: true)])
+        host.add(iptables: text)
+        host.add(nftables: text)
+        _ = HostFirewall.inputTables(in: text)
+        _ = host.drops(PublishedPort(8080...8081, to: 80))
     case 3:
         _ = MountTable.points(inFstab: text)
         _ = MountTable.mount(holding: "/run/stellar/ns", in: MountTable.parse(text))

@@ -68,6 +68,8 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     func checkProxySettings(of app: App) async throws
     /// Finds the processes that already listen on these ports, on any of these nodes.
     func conflicts(with ports: [PublishedPort], on nodes: Set<String>) async -> [PortConflict]
+    /// Finds the ports that the nodes' own firewalls drop. The result has their descriptions, for each node that responded.
+    func firewalled(_ ports: [PublishedPort], on nodes: Set<String>) async -> [String: Set<String>]
     /// Looks up host paths on all nodes. The result has an entry for each node that responded.
     func findHostPaths(_ paths: [String]) async -> [String: HostPathContents]
     /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.

@@ -34,9 +34,11 @@ public struct DeployRisk: Sendable, Hashable {
         case splitData = "split_data"
         /// The app returns to earlier code, although a newer version has run its steps on the data. The earlier steps do not run.
         case migratedData = "migrated_data"
+        /// A published port first bypasses its node's own firewall, or the password, login or `allow` list of its container port.
+        case unguardedPort = "unguarded_port"
 
         /// Whether the risk exposes data or a machine. A general "yes" does not cover such a risk.
-        public var isExposure: Bool { [.publicDatabase, .newPrivileges, .unsafeBuild].contains(self) }
+        public var isExposure: Bool { [.publicDatabase, .unguardedPort, .newPrivileges, .unsafeBuild].contains(self) }
     }
 
     /// What would happen.

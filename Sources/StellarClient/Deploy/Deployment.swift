@@ -27,8 +27,8 @@ public struct Deployment: Sendable {
     private var content = ProjectContent()
     private var seeds: VolumeSeeds?
     private var storedSeeds: [ApplicationStoredSeed] = []
-    /// Whether the cluster has checked the request during the preparation.
-    private var isChecked = false
+    /// The cluster's response, if it has checked the request during the preparation.
+    private var checked: ApplicationPlanResponse?
     /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
     private var dockerImport: (volumes: Set<VolumeID>, isFinished: Bool)?
 
@@ -164,6 +164,7 @@ public struct Deployment: Sendable {
             await summarize(since: deployed, commit: commit)
             for warning in spec.app.warningsAboutGlobalData { await answers.warn(warning) }
             answers.add(DeployRisk.publicDatabases(of: spec.app, since: deployed))
+            try await findUnguardedPorts(since: deployed)
             try await findPrivileges(since: deployed)
             if spec.app.maySplitData(since: deployed) {
                 answers.add(DeployPlan(try await checkDuringPreparation()).risks.filter { $0.kind == .splitData })
@@ -176,7 +177,7 @@ public struct Deployment: Sendable {
             }
         }
         // Do not ask about a deploy that the cluster would refuse anyway.
-        if !answers.openRisks.isEmpty, !isChecked {
+        if !answers.openRisks.isEmpty {
             do {
                 try await checkDuringPreparation()
             } catch {
@@ -251,6 +252,15 @@ public struct Deployment: Sendable {
             current == nil
             ? "to create it, expect version 0" : "look at the changes (\(Remedy("history", name))), and try again"
         throw StellarError(.aborted, "\(name) \(state), but this deploy expects \(wanted); \(advice)")
+    }
+
+    private mutating func findUnguardedPorts(since deployed: App?) async throws {
+        answers.add(DeployRisk.portsAroundProxy(of: spec.app, since: deployed))
+        guard spec.app.mayOpenPorts(since: deployed) else { return }
+        // The check of a new app can fail because of another one that is about to be deployed too.
+        let plan: ApplicationPlanResponse? =
+            if deployed == nil { try? await checkDuringPreparation() } else { try await checkDuringPreparation() }
+        for port in plan?.firewalledPorts ?? [] { answers.add(.unguardedPort, of: port.name, port.message) }
     }
 
     private mutating func findPrivileges(since deployed: App?) async throws {
@@ -367,11 +377,12 @@ public struct Deployment: Sendable {
         }
     }
 
-    /// Has the cluster check the request, and remembers that later steps need not.
+    /// Has the cluster check the request, unless an earlier step has.
     @discardableResult
     private mutating func checkDuringPreparation() async throws -> ApplicationPlanResponse {
+        if let checked { return checked }
         let plan = try await check()
-        isChecked = true
+        checked = plan
         return plan
     }
 
@@ -382,6 +393,7 @@ public struct Deployment: Sendable {
         // A site gets a new deploy ID only if its plan has a change, which may be the value of a secret.
         if spec.app.site == nil { plan.create.secrets = plan.create.secrets.mapValues { _ in .init() } }
         plan.beforeImport = isBeforeImport
+        plan.showValues = options.showsValues
         return try await client.query { try await $0.application.plan(plan) }
     }
 
@@ -477,7 +489,7 @@ public struct Deployment: Sendable {
         let events = EventQueue(progress)
         return try await withThrowingTaskGroup(of: (ProjectBuild, [ProjectBuild.Image])?.self) { group in
             // Somebody may have deployed while a question was open.
-            if !isChecked || options.expectedVersion != nil {
+            if checked == nil || options.expectedVersion != nil {
                 group.addTask {
                     _ = try await check()
                     return nil

@@ -17,6 +17,7 @@ enum Consent: Hashable {
     /// The values of `--allow`, other than a path.
     static let all: [(word: String, consent: Self, meaning: String)] = [
         ("public-database", .risk(.publicDatabase), "open a well-known private port to the internet"),
+        ("unguarded-port", .risk(.unguardedPort), "publish a port that bypasses a firewall or a password"),
         ("privileges", .risk(.newPrivileges), "let the app control its node"),
         ("older-commit", .risk(.olderCommit), "drop commits that are running"),
         ("variables", .risk(.variables), "change values that came from another checkout"),

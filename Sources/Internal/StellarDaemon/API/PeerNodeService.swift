@@ -49,7 +49,7 @@ struct PeerNodeService: Sendable {
             },
             .unary(StellarMethods.PeerNode.drain) { (request: PeerNodeDrainRequest, _) in await drain(request) },
             .unary(StellarMethods.PeerNode.takenPorts) { (request: PeerNodeTakenPortsRequest, _) in
-                request.response(holder: holder)
+                try await request.response(holder: holder)
             },
             .unary(StellarMethods.PeerNode.findHostPaths) { (request: PeerNodeHostPathsRequest, _) in
                 let contents = try await hostPaths?.find(request.paths) ?? [:]

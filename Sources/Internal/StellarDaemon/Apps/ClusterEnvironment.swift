@@ -79,7 +79,7 @@ struct ClusterEnvironment: OrchestratorEnvironment {
         let nodes = await cluster.nodes().filter { names.contains($0.id) }
         let request = PeerNodeTakenPortsRequest.with { $0.ports = ports.map(\.description) }
         let results = await cluster.everywhere(nodes) {
-            request.response(holder: portHolder).taken
+            try await request.response(holder: portHolder).taken
         } there: {
             try await $0.takenPorts(request).taken
         }
@@ -87,19 +87,38 @@ struct ClusterEnvironment: OrchestratorEnvironment {
             (result.value ?? []).map { PortConflict(node: result.node.id, port: $0.port, process: $0.program) }
         }
     }
+
+    func firewalled(_ ports: [PublishedPort], on names: Set<String>) async -> [String: Set<String>] {
+        let nodes: [NodeView] = await cluster.nodes().filter { names.contains($0.id) }
+        let request: PeerNodeTakenPortsRequest = .with {
+            $0.ports = ports.map(\.description)
+            $0.checksFirewall = true
+        }
+        let results = await cluster.everywhere(nodes) {
+            try await request.response(holder: portHolder).firewalled
+        } there: {
+            try await $0.takenPorts(request).firewalled
+        }
+        return results.reduce(into: [:]) { found, result in found[result.node.id] = result.value.map { Set($0) } }
+    }
 }
 
 extension PeerNodeTakenPortsRequest {
-    /// Lists the requested ports that a process on this host is using.
-    func response(holder: (PublishedPort) -> String?) -> PeerNodeTakenPortsResponse {
-        .with { response in
-            response.taken = ports.compactMap { text in
-                guard let port = try? PublishedPort.parse(text), let program = holder(port) else { return nil }
-                return .with {
+    /// Lists the requested ports that a process on this host is using, and those that its firewall drops.
+    func response(holder: @Sendable (PublishedPort) -> String?) async throws -> PeerNodeTakenPortsResponse {
+        var response: PeerNodeTakenPortsResponse = PeerNodeTakenPortsResponse()
+        let firewall: HostFirewall? = checksFirewall ? try await HostFirewall.read() : nil
+        for text in ports {
+            guard let port = try? PublishedPort.parse(text) else { continue }
+            if firewall?.drops(port) == true { response.firewalled.append(text) }
+            guard let program = holder(port) else { continue }
+            response.taken.append(
+                .with {
                     $0.port = text
                     $0.program = program
                 }
-            }
+            )
         }
+        return response
     }
 }

@@ -14,6 +14,8 @@ package struct ChangePlan: Sendable {
     package private(set) var migrationRisk: String?
     /// The ports that would become public, and those that some nodes would no longer forward.
     package var ports: (opened: [PortChange], closed: [PortChange]) = ([], [])
+    /// The new ports that their nodes' own firewalls would drop, if published ports did not bypass them. Only a dry run finds these.
+    package var firewalledPorts: [PortChange] = []
     package var warnings: [String] = []
     /// The backup that comes before any change. The command makes it, unless it is the ``Rollout/backup`` of ``first``.
     package private(set) var backup: DeployBackup?
@@ -67,6 +69,7 @@ package struct ChangePlan: Sendable {
         self.first = first
         downtime = Self.downtime(from: running, to: after, inBatches: first.rollout != nil, placement: inputs.placement)
         warnings = command.warnings(given: after)
+        if command.isDeployOrUpdate, let warning = after.containerWarning(since: before) { warnings.append(warning) }
         // Code that is running already has been accepted.
         let older: String? = replaced.filter { after.step(of: $0)?.origin != before?.step(of: $0)?.origin }.min()
         migrationRisk =
