@@ -42,6 +42,8 @@ public final class ContainerNetwork: Sendable {
         var publishers: [String: IPv4Address] = [:]
         /// nil before ``ContainerNetwork/forward(_:)``, so that the previous daemon's rules stay.
         var services: [ServiceForward]?
+        /// nil before ``ContainerNetwork/setDetour(_:)``, so that the previous daemon's rules stay.
+        var detour: ProxyDetour?
         var closedInterfaces: [String] = []
         var unreachable: [IPv4Subnet] = []
         var isPrepared = false
@@ -317,6 +319,15 @@ public final class ContainerNetwork: Sendable {
         try await BlockingThreads.run { try flows.end() }
     }
 
+    /// Replaces the rules of the ``ProxyDetour``.
+    ///
+    /// - Throws: `StellarError`. The next repair tries again.
+    package func setDetour(_ detour: ProxyDetour) async throws {
+        let before: ProxyDetour? = place.withLock { exchange(&$0.detour, with: detour) }
+        guard before != detour, let subnet, isPrepared else { return }
+        _ = try await turn.withLock { try await self.ensureFirewall(subnet) }
+    }
+
     /// Confines this node's containers to their networks. A container that is not listed can neither send nor receive.
     ///
     /// - Parameters:
@@ -515,7 +526,8 @@ public final class ContainerNetwork: Sendable {
             forwards: place.forwards,
             services: place.services,
             closedInterfaces: place.closedInterfaces,
-            unreachable: place.unreachable
+            unreachable: place.unreachable,
+            detour: place.detour
         )
         return Firewall(rules: rules, watch: policy.watch)
     }

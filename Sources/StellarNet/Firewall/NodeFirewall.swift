@@ -26,7 +26,7 @@ import StellarCore
 ///     -A STELLAR-stellar0 -o stellar0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 ///
 /// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift`, `NodeGuards.swift`,
-/// `ClientAddress.swift` and `ServiceForward.swift`.
+/// `ClientAddress.swift`, `ProxyDetour.swift` and `ServiceForward.swift`.
 ///
 /// ## Design
 /// This type is a pure function from the output of `iptables-save` to the input of `iptables-restore --noflush`, so
@@ -49,6 +49,8 @@ struct NodeFirewall: Sendable, Hashable {
     var closedInterfaces: [String] = []
     /// The subnets of nodes whose machines are down.
     var unreachable: [IPv4Subnet] = []
+    /// nil leaves its rules as they are.
+    var detour: ProxyDetour?
 
     /// One invocation of `iptables-restore`.
     struct Change: Sendable, Hashable {
@@ -90,7 +92,8 @@ struct NodeFirewall: Sendable, Hashable {
     func changes(from saved: FirewallTables) -> [Change] {
         let unserved = services.map { [unservedChain($0)] } ?? []
         let filters = portGuards + [dnsChain, tunnelChain, forwardChain, unreachableChain] + unserved
-        let ports = filters.flatMap { $0.steps(from: saved.filter) }
+        let detoured: [String] = detourChains?.filter.steps(from: saved.filter) ?? []
+        let ports = filters.flatMap { $0.steps(from: saved.filter) } + detoured
         let sizes = FirewallChain(name: chain, rules: segmentSizes, jumps: [.init(builtin: "FORWARD")])
         let mangle = sizes.steps(from: saved.mangle)
         let drops = ([sourceGuard] + (forwards == nil ? [] : [loopbackGuard])).flatMap { $0.steps(from: saved.mangle) }
@@ -111,6 +114,7 @@ struct NodeFirewall: Sendable, Hashable {
         nat += forwardedClientChain.steps(from: saved.nat)
         nat += forwards.map { portChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
         nat += services.map { serviceChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
+        nat += detourChains?.nat.steps(from: saved.nat) ?? []
         if !nat.isEmpty { sections.append(Self.section("nat", nat)) }
         if saved.filter.forwardsOnlyWhatIsAllowed {
             let last = saved.filter.catchAll(of: "FORWARD")
@@ -125,7 +129,7 @@ struct NodeFirewall: Sendable, Hashable {
     func removal(from saved: FirewallTables) -> String? {
         let suffixes = [
             "own", "api", "pub", "src", "far", "lo", "wg", "tun", "dns", "fwd", "out", "svc", "self", "host", "ext",
-            "six",
+            "six", "web",
         ]
         let names = [""] + suffixes.map { "-\($0)" }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]

@@ -5,6 +5,8 @@ import StellarCore
 struct IPv6Firewall: Sendable {
     var node: NodeFirewall
     var closedInterfaces: [(name: String, isBridge: Bool)]
+    /// One of the host's addresses, to which the ``ProxyDetour`` leads.
+    var hostAddress: IPv6Address?
 
     func changes(from saved: FirewallTables) -> [NodeFirewall.Change] {
         let range = node.subnet.ipv6Range
@@ -28,8 +30,13 @@ struct IPv6Firewall: Sendable {
             rules: node.overlayPortRemapping + ["-j MASQUERADE"],
             jumps: [.init(builtin: "POSTROUTING", condition: "-s \(range)", position: 1)]
         )
-        let filter = accepted.steps(from: saved.filter) + closed.steps(from: saved.filter)
-        return [("filter", filter), ("nat", masquerade.steps(from: saved.nat))].compactMap { table, steps in
+        var filter: [String] = accepted.steps(from: saved.filter) + closed.steps(from: saved.filter)
+        var nat: [String] = masquerade.steps(from: saved.nat)
+        if let detour = detourChains {
+            filter += detour.filter.steps(from: saved.filter)
+            nat += detour.nat.steps(from: saved.nat)
+        }
+        return [("filter", filter), ("nat", nat)].compactMap { table, steps in
             steps.isEmpty ? nil : NodeFirewall.Change(text: NodeFirewall.section(table, steps))
         }
     }

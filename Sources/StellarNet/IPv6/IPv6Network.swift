@@ -47,7 +47,8 @@ actor IPv6Network {
             guard wasEnabled || !addresses.isEmpty else { return }
             try await policy.allowIPv6(guards: node.guards)
             let closed = try await BlockingThreads.run { [forwarding] in try forwarding.closedInterfaces() }
-            try await ensure(IPv6Firewall(node: node, closedInterfaces: closed))
+            let lowest: IPv6Address? = addresses.min { $0.rawValue < $1.rawValue }
+            try await ensure(IPv6Firewall(node: node, closedInterfaces: closed, hostAddress: lowest))
             try await BlockingThreads.run { [routes, forwarding] in
                 try routes.add(node.subnet)
                 try forwarding.enable()

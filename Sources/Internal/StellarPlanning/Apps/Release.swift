@@ -59,6 +59,9 @@ package struct Release: Sendable, Hashable, Codable {
     /// The endpoints of both versions, if a stop has mixed them. A service may rely on another one's password, so the proxy
     /// keeps their restrictions until the whole app is deployed.
     @OmittedIfEmpty package var mixedEndpoints: [App] = []
+    /// Whether the proxy tells containers from other visitors of private host names and `allow` lists. A deploy of such an
+    /// endpoint turns this on for good, so that an upgrade of Stellar locks no container out.
+    @OmittedIfEmpty package var checksContainers = false
 
     package init(app: App, images: [String: String] = [:]) {
         self.app = app

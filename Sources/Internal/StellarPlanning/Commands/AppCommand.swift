@@ -241,6 +241,11 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             isDeployOrUpdate && current?.deployBackup != nil && next?.release.hash != current?.release.hash
         next?.deployBackup = isNewVersion ? current?.backupOfUnfinishedDeploy : current?.deployBackup
         next?.undoBackup = current?.undoBackup
+        // A deploy that is cancelled has turned nothing on.
+        let settled: Release? = (isRollback ? current?.rollbackTarget : nil) ?? current?.release
+        if settled?.checksContainers == true || isDeployOrUpdate && next?.release.app.admitsByAddress == true {
+            next?.release.checksContainers = true
+        }
         if case .restore(_, let step) = self, endsRestore { next?.undoBackup = step.undoBackup }
         next?.command = summary(given: current)
         return next

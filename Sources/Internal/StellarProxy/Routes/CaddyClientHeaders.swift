@@ -15,6 +15,13 @@ enum CaddyClientHeaders {
     /// so they are removed whoever sends them. ``CaddyLoginGate`` relies on this too. Caddy 2.11.4 drops underscores itself.
     private static let lookalikes = ["*_*", "*.*"]
 
+    /// Matches a request that arrived with `X-Forwarded-For`, even after that header has been removed.
+    static let isRelayed: JSONNode = .variable("relayed", is: "yes")
+    private static let noteRelay: JSONNode = .route(
+        [.handler("vars", [("relayed", .text("yes"))])],
+        match: .dictionary([("header", .headers(["X-Forwarded-For": "*"]))])
+    )
+
     static func routes(trusting proxies: [String]) -> [JSONNode] {
         let isTrusted = JSONNode.dictionary([("remote_ip", .dictionary([("ranges", .texts(proxies))]))])
         // Caddy would convert each name to lowercase for every request.
@@ -22,8 +29,9 @@ enum CaddyClientHeaders {
         let replace = JSONNode.requestHeaders([
             ("set", .headers([realIP: "{http.request.remote.host}"])), ("delete", .texts(removed)), keeping([realIP]),
         ])
-        guard !proxies.isEmpty else { return [.route([replace])] }
+        guard !proxies.isEmpty else { return [noteRelay, .route([replace])] }
         return [
+            noteRelay,
             .route([.requestHeaders([("delete", .texts(lookalikes))])], match: isTrusted),
             .route([replace], match: JSONNode.not(isTrusted)),
         ]

@@ -1,5 +1,5 @@
 package import Logging
-import StellarCore
+package import StellarCore
 package import StellarNet
 import StellarStore
 package import StellarSystem
@@ -24,12 +24,24 @@ extension NetworkTopology {
     }
 }
 
-/// Tracks which containers of the cluster are on which networks, and passes that to this node's firewall and nameserver.
+/// Tells this node's proxy which containers may visit the sites that admit only some addresses.
+package protocol VisitorRegistry: Sendable {
+    /// - Parameter containers: This node's containers.
+    /// - Returns: The firewall rules that keep them from visiting through another node.
+    func update(
+        _ containers: [IPv4Address: NetworkAccess],
+        topology: NetworkTopology,
+        apps: AppCache
+    ) async throws -> ProxyDetour
+}
+
+/// Tracks which containers of the cluster are on which networks, and passes that to this node's firewall, nameserver and proxy.
 package actor NetworkMembers {
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let owners: AddressOwners
     private let network: ContainerNetwork
+    private let visitors: any VisitorRegistry
     private let controller: Controller
     private let lock = AsyncLock()
 
@@ -44,6 +56,7 @@ package actor NetworkMembers {
         directory: ServiceDirectory,
         owners: AddressOwners,
         network: ContainerNetwork,
+        visitors: any VisitorRegistry,
         clock: HostClock,
         logger: Logger
     ) {
@@ -51,6 +64,7 @@ package actor NetworkMembers {
         self.directory = directory
         self.owners = owners
         self.network = network
+        self.visitors = visitors
         controller = Controller(failure: "cannot update the containers' networks", clock: clock, logger: logger)
     }
 
@@ -60,7 +74,11 @@ package actor NetworkMembers {
 
     /// Follows apps and containers until cancelled. The addresses of this node's running containers must be known.
     package func run() async {
-        let tables = [store.changes(in: Tables.networkMembers), store.changes(in: Tables.subnets)]
+        let tables = [
+            store.changes(in: Tables.networkMembers), store.changes(in: Tables.subnets),
+            store.changes(in: Tables.nodeAddresses), store.changes(in: Tables.nodeGroups),
+            store.changes(in: Tables.dashboardHost),
+        ]
         await controller.run(on: [cache.changes(), directory.news(), owners.changes, network.subnetChanges] + tables) {
             try await update()
             try await publish()
@@ -77,20 +95,22 @@ package actor NetworkMembers {
         controller.wake()
     }
 
-    /// Returns when the firewall and the zone reflect the current apps and containers.
+    /// Returns when the firewall, the zone and the proxy reflect the current apps and containers.
     ///
     /// - Throws: `StellarError` if the firewall cannot be changed. No container may start then.
     package func update() async throws {
         try await lock.withLock {
             guard let subnet = owners.subnet, subnet == network.subnet else { return }
-            let topology = NetworkTopology(cache.received)
+            let apps: AppCache = cache.received
+            let topology = NetworkTopology(apps)
             readRows()
             refreshLocal(from: topology)
             updateZone(from: topology)
             let claims = SubnetTable(store.subnetClaims).standing
             let remote = remoteContainers(in: claims, topology: topology).filter { !subnet.contains($0.key) }
-            let all = remote.merging(localByAddress.mapValues(\.access)) { _, own in own }
-            try await network.confine(all, subnets: claims.map(\.subnet))
+            let own: [IPv4Address: NetworkAccess] = localByAddress.mapValues(\.access)
+            try await network.confine(remote.merging(own) { _, own in own }, subnets: claims.map(\.subnet))
+            try await network.setDetour(visitors.update(own, topology: topology, apps: apps))
         }
     }
 
