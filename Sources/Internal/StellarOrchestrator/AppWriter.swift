@@ -127,6 +127,8 @@ struct AppWriter {
             records?.revision.stamp ?? context.store.entries(in: Tables.overrides, under: name).map(\.stamp).max()
         next.recreatedAfter = previous == nil ? deleted : previous?.recreatedAfter
         next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
+        let isStricter: Bool = previous.map { next.app.restrictsAccess(beyond: $0.app) } ?? false
+        next.accessRestrictedAt = isStricter ? context.clock.unixMilliseconds : previous?.accessRestrictedAt
         var related = claimNewVolumes(of: &next, isCommand: true)
 
         let history = AppHistory(of: name, in: context.store)

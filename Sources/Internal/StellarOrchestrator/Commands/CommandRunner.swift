@@ -46,6 +46,7 @@ package struct CommandRunner: Sendable {
         let hasCancelled = try await cancelSupersededCommands(by: request, ticket: ticket, progress)
         return try await context.witnesses.publishing(command.app) {
             var started: Started?
+            let restrictedAt: Int64? = cache.apps[command.app]?.accessRestrictedAt
             let updates = ImageUpdateCheck(context: context)
             let write = try await updates.reportingWarnings(about: command, pulls: request.pulls, to: progress) {
                 try await rollouts.watching(command, progress) {
@@ -73,21 +74,31 @@ package struct CommandRunner: Sendable {
                 }
             }
             // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
-            guard let started, let write else { return write }
-            try await recordingFailure(of: command, write, isUnproven: started.isUnproven) {
-                var monitor = RolloutMonitor(context: context, progress: progress)
-                let failure = try await monitor.wait(
-                    for: started.replicas,
-                    areWatched: request.watchesStartup,
-                    of: command.app,
-                    until: started.goal,
-                    after: write
-                )
-                if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
-            }
-            if started.goal == .serving { context.writer.logSuccess(of: command.app) }
+            if let started, let write { try await wait(for: started, of: request, after: write, progress) }
+            try await RestrictionCheck(context: context).run(after: command, earlier: restrictedAt)
             return write
         }
+    }
+
+    private func wait(
+        for started: Started,
+        of request: ChangeRequest,
+        after write: AppVersion.Write,
+        _ progress: @escaping ProgressHandler
+    ) async throws {
+        let command: AppCommand = request.command
+        try await recordingFailure(of: command, write, isUnproven: started.isUnproven) {
+            var monitor = RolloutMonitor(context: context, progress: progress)
+            let failure = try await monitor.wait(
+                for: started.replicas,
+                areWatched: request.watchesStartup,
+                of: command.app,
+                until: started.goal,
+                after: write
+            )
+            if let failure, let error = SlotFailure.error([failure], withLog: true) { throw AppError(of: error) }
+        }
+        if started.goal == .serving { context.writer.logSuccess(of: command.app) }
     }
 
     @discardableResult
@@ -157,6 +168,7 @@ package struct CommandRunner: Sendable {
             + plan.warnings
         if let next = plan.after, command.isDeployOrUpdate {
             plan.warnings += next.groupChanges(since: current, among: await context.nodes())
+            plan.firewalledPorts = await context.firewalledPorts(of: next, since: current)
         }
         return plan
     }
@@ -228,7 +240,10 @@ package struct CommandRunner: Sendable {
                 if case .start = request.command {
                     context.store.primaries(of: desired.name).compactMap(desired.describeLag)
                 } else { [] }
-            for warning in request.command.warnings(given: desired) + overcommit + groups + lags {
+            let visitors: [String] =
+                request.command.isDeployOrUpdate ? await visitorWarnings(about: desired, since: previous) : []
+            let warnings: [String] = request.command.warnings(given: desired) + overcommit + groups + lags
+            for warning in warnings + visitors {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
@@ -264,6 +279,14 @@ package struct CommandRunner: Sendable {
             let addsReplicas = !hasSpec && !ids.isEmpty && desired.rollout == nil
             return (write, (replicas, deploys ? .serving : addsReplicas ? .routed : .ready, isUnproven))
         }
+    }
+
+    /// Says that a deploy starts to keep containers out of the app's private sites, and if a node is too old to do that.
+    private func visitorWarnings(about desired: DesiredApp, since previous: DesiredApp?) async -> [String] {
+        guard desired.startsCheckingContainers(since: previous) else { return [] }
+        let use: String = "the private host names and allow lists of \(desired.name) should keep other containers out"
+        let objection: String? = FeatureLevel.objection(to: use, needing: 2, among: await context.members())
+        return [desired.containerWarning(since: previous), objection].compactMap(\.self)
     }
 
     /// Starts the unchanged replicas of some services again if they have exited. For a whole app, the agents do that.

@@ -53,6 +53,8 @@ package struct DesiredApp: StoredValue {
     package var deployBackup: String?
     /// The id of the backup that was made before the last restore that has not been undone; nil if none was.
     package var undoBackup: String?
+    /// When a command last restricted access to a route that was served already, in milliseconds since 1970.
+    package var accessRestrictedAt: Int64?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         release = Release(app: app, images: images)
