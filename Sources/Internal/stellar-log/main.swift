@@ -5,6 +5,8 @@
 // when both streams have ended.
 //
 //     stellar-log path /var/lib/stellar/containers/shop.web.0/log size 10485760 files 5
+//
+// With `files 0`, it discards the output.
 
 import Glibc
 import StellarLogs
@@ -24,7 +26,7 @@ for index in stride(from: 1, to: CommandLine.arguments.count - 1, by: 2) {
     options[CommandLine.arguments[index]] = CommandLine.arguments[index + 1]
 }
 guard let path = options["path"], let size = options["size"].flatMap({ Int($0) }), size > 0,
-    let files = options["files"].flatMap({ Int($0) }), files > 0, fcntl(3, F_GETFD) >= 0, fcntl(4, F_GETFD) >= 0
+    let files = options["files"].flatMap({ Int($0) }), files >= 0, fcntl(3, F_GETFD) >= 0, fcntl(4, F_GETFD) >= 0
 else {
     let usage = """
         usage: stellar-log path FILE size BYTES files NUMBER 3< OUTPUT 4< ERRORS
@@ -41,7 +43,7 @@ signal(SIGTERM, SIG_IGN)
 signal(SIGINT, SIG_IGN)
 signal(SIGHUP, SIG_IGN)
 
-LogStarts.add(LogFile.now(), to: path)
+if files > 0 { LogStarts.add(LogFile.now(), to: path) }
 var log = LogFile(path, maximumBytes: size, maximumFiles: files)
 var sources = [
     Source(descriptor: 3, splitter: LogSplitter(.stdout)), Source(descriptor: 4, splitter: LogSplitter(.stderr)),
@@ -75,5 +77,5 @@ while !sources.isEmpty {
         }
     }
     for index in ended.reversed() { sources.remove(at: index) }
-    log.append(records)
+    if files > 0 { log.append(records) }
 }

@@ -124,7 +124,7 @@ package struct ComposeKey: Sendable {
         ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `on-failure`"),
         ComposeKey("stop_grace_period", as: sameName),
         ComposeKey("pre_start", as: .translated { $0.preStart($1) }, "with the service's own image, once per deploy"),
-        ComposeKey("logging", as: .translated { $0.logging($1) }, "`max-size` and `max-file`"),
+        ComposeKey("logging", as: .translated { $0.logging($1) }, "`max-size`, `max-file` and `driver: none`"),
         ComposeKey("scale", as: field("replicas", \.asNumber)),
         ComposeKey(
             "deploy",

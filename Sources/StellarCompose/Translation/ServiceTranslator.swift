@@ -86,7 +86,7 @@ struct ServiceTranslator {
             "replicas": "deploy.replicas",
             "resources": "deploy.resources.limits", "reservations": "deploy.resources.reservations",
             "capabilities": "cap_add or cap_drop", "files": "configs", "no_new_privileges": "security_opt",
-            "aliases": "networks.NAME.aliases", "secret_versions": "secrets",
+            "aliases": "networks.NAME.aliases", "secret_versions": "secrets", "keep_logs": "logging.driver",
         ]) { first, _ in first }
 
     /// Each setting has one spelling, so `x-stellar` takes only what Compose cannot say.
@@ -172,6 +172,9 @@ struct ServiceTranslator {
 
     mutating func logging(_ value: ComposeValue) {
         diagnostics.check(value, reads: ["driver", "options"])
+        if let driver = value["driver"], driver.text == "none" {
+            return output.set("keep_logs", to: driver.with(.bool(false)))
+        }
         if let driver = value["driver"], !["json-file", "local"].contains(driver.text) {
             return diagnostics.warn(driver, "has no effect; logs stay on the node, and \(Remedy("logs")) shows them")
         }

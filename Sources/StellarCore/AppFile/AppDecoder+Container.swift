@@ -3,7 +3,8 @@ extension AppDecoder {
     mutating func logging(_ fields: DocumentReader.Fields) -> LogLimits {
         var limits = LogLimits()
         let hints = [
-            "driver": "logs are always stored on the replica's node, so remove it",
+            "driver":
+                "logs are stored on the replica's node, so remove it. For none, set \"keep_logs\": false on the service",
             "options": "use \"max_size\" and \"max_files\"",
         ]
         guard let inner = object("logging", in: fields, of: "logging", schema: AppSchema.logging, hints: hints) else {

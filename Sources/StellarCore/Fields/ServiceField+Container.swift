@@ -305,5 +305,15 @@ extension ServiceField {
             role: .deploy,
             visibility: .visible
         ),
+        ServiceField(
+            "keep_logs",
+            \.keepsLogs,
+            summary: "If false, the service's output is discarded, so it is missing from the logs and from the report "
+                + "of a failure. Default: true.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
     ]
 }

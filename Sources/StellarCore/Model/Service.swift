@@ -124,6 +124,8 @@ public struct Service: Sendable, Hashable {
     public var sysctls: [String: String] = [:]
     /// The limits on each replica's log files.
     public var logging = LogLimits()
+    /// Whether the node stores the output of the service's containers.
+    public var keepsLogs: Bool = true
     /// The size of `/dev/shm`, in bytes. `nil` means 64 MiB.
     public var sharedMemory: UInt64?
     /// Whether to run the command under an init process that forwards signals and reaps orphaned processes.

@@ -6,7 +6,7 @@ package struct LogWriter: Sendable, Hashable {
     package var program: String
     /// The maximum size of each log file, in bytes.
     package var maximumBytes: UInt64
-    /// The maximum number of log files.
+    /// The maximum number of log files. With 0, the output is discarded.
     package var maximumFiles: Int
 
     package init(program: String, maximumBytes: UInt64, maximumFiles: Int) {

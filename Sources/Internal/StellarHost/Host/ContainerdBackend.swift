@@ -193,13 +193,15 @@ package struct ContainerdBackend: RuntimeBackend {
         try await runtime.refreshDevices(of: slot.service, container: slot.id.description)
         try await runtime.setSecretOwners(of: slot.service, container: slot.id.description)
         let limits = slot.service.logging
+        let keepsLogs: Bool = slot.service.keepsLogs
+        // Discarded output goes through the writer too, because it lets the container reopen /dev/stdout.
         let writer = helpers.logWriter.map {
-            LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)
+            LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: keepsLogs ? limits.maxFiles : 0)
         }
         return try await reservations.starting(slot.id) {
             try await runtime.createTask(
                 slot.id.description,
-                log: log,
+                log: keepsLogs ? log : "/dev/null",
                 writer: writer,
                 hasTerminal: slot.service.needsTerminal
             )

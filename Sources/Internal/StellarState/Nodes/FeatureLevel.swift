@@ -19,7 +19,9 @@ package enum FeatureLevel {
     package static let current: UInt32 = 2
 
     /// The settings that were added after level 1.
-    package static let settings: [Setting] = []
+    package static let settings: [Setting] = [
+        Setting(name: "keep_logs (the logging driver none)", level: 2) { !$0.keepsLogs }
+    ]
 
     /// Explains why a node could not read an app; nil if all of them can.
     package static func objection(to app: App, among nodes: [NodeView], settings: [Setting] = settings) -> String? {
