@@ -72,7 +72,14 @@ package struct CaddyConfiguration: Sendable, Hashable {
             ])
         }
         func encoder(omitting fields: [String], levelKey: String = "level") -> JSONNode {
-            let omitted = fields.map { ($0, JSONNode.dictionary([("filter", .text("delete"))])) }
+            var omitted = fields.map { ($0, JSONNode.dictionary([("filter", .text("delete"))])) }
+            if !fields.contains("request"), !fields.contains("request>uri") {
+                // The whole query goes, because a token can be a parameter's name too.
+                let query: JSONNode = .dictionary([
+                    ("filter", .text("regexp")), ("regexp", .text("[?].*")), ("value", .text("")),
+                ])
+                omitted.append(("request>uri", query))
+            }
             return .dictionary([
                 ("format", .text("filter")), ("fields", .dictionary(omitted)),
                 ("wrap", .dictionary([("format", .text("json")), ("level_key", .text(levelKey))])),
@@ -93,7 +100,14 @@ package struct CaddyConfiguration: Sendable, Hashable {
         // Request headers can contain API keys.
         let sensitive = ["request>headers", "request>tls"]
         let never = 1_000_000_000
-        let entries = access(encoder(omitting: sensitive), first: AccessLog.entriesPerSecond, per: 1, thereafter: never)
+        // These contain URLs. A redirect, such as the one to HTTPS, repeats the request's query.
+        let links: [String] = ["Location", "Content-Location", "Link", "Refresh"].map { "resp_headers>\($0)" }
+        let entries = access(
+            encoder(omitting: sensitive + links),
+            first: AccessLog.entriesPerSecond,
+            per: 1,
+            thereafter: never
+        )
         let samples = access(
             encoder(omitting: sensitive + ["request>uri", "resp_headers"], levelKey: AccessLog.sampleKey),
             first: 1,
@@ -348,7 +362,7 @@ package struct CaddyConfiguration: Sendable, Hashable {
         // The cookie applies to the whole host, whose other paths may have other replicas.
         proxy.cookie = "stellar_\(route.place.key.prefix(8))"
         let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
-        let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
+        let filter = CaddyClientFilter(configuration: self, place: route.place).route(allowing: options.allowedNetworks)
         let entry: [JSONNode] = [.handler("vars", [("route", .text(route.place.key))]), .subroute([filter])]
         if route.isDashboard { return .route(entry + [proxy.handler(dialing: CaddyUser.gatewayAddress)]) }
         proxy = proxy.retryingAssets(otherwise: settings.copyResponse)
