@@ -113,8 +113,21 @@ extension ClusterClient {
         to version: String? = nil,
         allowingEmptyVolumes: Bool = false
     ) async throws -> DeployPlan {
-        let request = ApplicationRollbackRequest(app, to: version, allowingEmptyVolumes: allowingEmptyVolumes)
-        return DeployPlan(try await query { try await $0.application.plan(.with { $0.rollback = request }) })
+        try await plan(rollingBack: app, to: version, allowingEmptyVolumes: allowingEmptyVolumes, showingValues: false)
+    }
+
+    /// - Parameter showingValues: See ``DeployOptions/showsValues``.
+    package func plan(
+        rollingBack app: String,
+        to version: String?,
+        allowingEmptyVolumes: Bool,
+        showingValues: Bool
+    ) async throws -> DeployPlan {
+        let request: ApplicationPlanRequest = .with {
+            $0.rollback = ApplicationRollbackRequest(app, to: version, allowingEmptyVolumes: allowingEmptyVolumes)
+            $0.showValues = showingValues
+        }
+        return DeployPlan(try await query { try await $0.application.plan(request) })
     }
 
     /// Deploys an earlier version of an app again, or cancels the deploy in progress. It fails in the same ways as a deploy.

@@ -107,10 +107,12 @@ extension ClusterClient {
     }
 
     /// - Parameter name: An app, or one of its services or replicas.
-    package func listVersions(of name: String) async throws -> Gathered<ApplicationVersion> {
+    package func listVersions(of name: String, showingValues: Bool = false) async throws -> Gathered<ApplicationVersion>
+    {
         let app = Selection(name)?.app
         if app != name { try await requireExisting(name) }
-        return try await query { try await $0.application.history(.with { $0.name = app ?? name }).gathered }
+        let request: ApplicationHistoryRequest = .with { ($0.name, $0.showValues) = (app ?? name, showingValues) }
+        return try await query { try await $0.application.history(request).gathered }
     }
 
     /// - Parameter options: The request, without its names.

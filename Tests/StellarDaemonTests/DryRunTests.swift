@@ -77,6 +77,23 @@ struct DryRunTests {
         }
     }
 
+    @Test(arguments: [false, true]) func valuesAreHiddenUntilAskedFor(showsValues: Bool) async throws {
+        try await FakeNodes.with { nodes in
+            var web = Service.sample("web")
+            try await nodes["n1"].apps.create(App(name: "demo", services: [web])) { _ in }
+            web.process.args = ["serve", "--pw", "MARK-1"]
+            web.process.env = ["DSN=MARK-2"]
+            web.labels = ["auth": "MARK-3"]
+            web.preStart = [PreStartStep(command: ["psql", "MARK-4"])]
+            var request = ApplicationPlanRequest()
+            request.create = ApplicationCreateRequest(App(name: "demo", labels: ["key": "MARK-5"], services: [web]))
+            request.showValues = showsValues
+            let plan = try await nodes["n1"].apps.plan(request)
+            #expect(plan.changes.count == 5)
+            for number in 1...5 { #expect(plan.textFormatString().contains("MARK-\(number)") == showsValues) }
+        }
+    }
+
     @Test func jobsAndPreStartStepsAreRunsNotContainers() async throws {
         try await FakeNodes.with { nodes in
             var services: [Service] = [.sample("migrate"), .sample("nightly"), .sample("web")]
@@ -87,7 +104,7 @@ struct DryRunTests {
             let steps = try await plan(services, on: nodes).steps.map { "\($0.replica) \($0.action) \($0.note)" }
             #expect(
                 steps == [
-                    "demo.web run pre_start: check config", "demo.migrate.0 run ",
+                    "demo.web run pre_start step 1", "demo.migrate.0 run ",
                     "demo.nightly.0 schedule @daily (UTC)", "demo.web.0 create ",
                 ]
             )

@@ -47,6 +47,8 @@ public struct DeployOptions: Sendable {
     /// A local directory that caches the hashes of mounted files, so that later deploys need not read unchanged files again.
     /// With nil, every deploy reads all of them.
     public var cacheDirectory: String?
+    /// Whether a plan has the values that can be secret, such as variables, commands and labels, instead of `(secret)`.
+    public var showsValues: Bool = false
     /// Behaves like the original `apps create`, which neither compares the app with its last version nor watches a new one.
     package var isOriginalCreate = false
 

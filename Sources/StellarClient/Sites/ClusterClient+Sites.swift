@@ -48,9 +48,21 @@ extension ClusterClient {
     ///
     /// Get the sites from ``sites(of:)``.
     public func plan(rollingBackDeploy deploy: String, at sites: [Site]) async -> [(site: Site, plan: DeployPlan)] {
+        await plan(rollingBackDeploy: deploy, at: sites, showingValues: false)
+    }
+
+    /// - Parameter showingValues: See ``DeployOptions/showsValues``.
+    package func plan(
+        rollingBackDeploy deploy: String,
+        at sites: [Site],
+        showingValues: Bool
+    ) async -> [(site: Site, plan: DeployPlan)] {
         let running = sites.filter { $0.deploy == deploy }
         return await running.mapConcurrently { site in
-            let request: ApplicationPlanRequest = .with { ($0.rollback.name, $0.rollback.deploy) = (site.app, deploy) }
+            let request: ApplicationPlanRequest = .with {
+                ($0.rollback.name, $0.rollback.deploy) = (site.app, deploy)
+                $0.showValues = showingValues
+            }
             return (try? await query { try await $0.application.plan(request) }).map { (site, DeployPlan($0)) }
         }.compactMap(\.self)
     }

@@ -22,7 +22,7 @@ public enum AppFile {
 
     /// Parses and validates an app file.
     ///
-    /// This also accepts the output of `sctl apps inspect --format json`, whose `definition` field is an app file.
+    /// This also accepts the output of `sctl apps inspect --format json --show-values`, whose `definition` field is an app file.
     ///
     /// - Parameter bytes: UTF-8 JSON (RFC 8259) of at most ``maximumSize`` bytes.
     /// - Returns: The app, with defaults filled in and image references fully qualified.

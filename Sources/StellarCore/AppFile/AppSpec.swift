@@ -12,10 +12,19 @@ package struct AppSpec: Sendable, Hashable {
         self.app = app
     }
 
+    /// The member that marks a definition from which `sctl apps inspect` has removed values.
+    package static let hiddenValuesMark: String = "values_hidden"
+
     /// Validates an app file, or the `definition` in the output of `sctl apps inspect --format json`. The offsets in `parsed`
     /// must point into `bytes`.
     package init(file bytes: [UInt8], parsed: JSONNode) throws(AppFileErrors) {
         let definition = parsed["definition"].flatMap { $0.objectMembers == nil ? nil : $0 }
+        guard (definition ?? parsed)[Self.hiddenValuesMark] == nil else {
+            let advice: Remedy = Remedy("apps", "inspect", "APP", "--format", "file")
+            let message: String =
+                "this definition lacks values, such as those of variables; get all of it with \(advice)"
+            throw AppFileErrors([AppFileError(path: "", message: message)])
+        }
         try self.init(definition ?? parsed, bytes: bytes)
     }
 

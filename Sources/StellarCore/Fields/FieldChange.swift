@@ -9,6 +9,15 @@ public struct FieldChange: Sendable, Hashable {
     public var old: String?
     /// The later value, in the same form as ``old``.
     public var new: String?
+
+    /// The values that a list of changes shows. It has ``mask`` in place of the others.
+    package enum Detail: Sendable {
+        /// Only the settings that the view role can read.
+        case settings
+        /// Also commands and labels, except for the passwords in their URLs.
+        case freeText
+        case everything
+    }
 }
 
 /// The differences between two versions of an app. Create one with ``App/difference(from:)``.
@@ -31,15 +40,25 @@ public struct AppDifference: Sendable, Hashable {
 
 extension Service {
     /// The settings that differ from an earlier version, with secret values masked.
-    package func fieldChanges(since earlier: Service) -> [FieldChange] {
-        let old = Settings(of: AppFile.node(of: earlier), visible: AppFile.node(of: earlier.redacted))
-        let new = Settings(of: AppFile.node(of: self), visible: AppFile.node(of: redacted))
-        return new.changes(since: old)
+    package func fieldChanges(since earlier: Service, showing detail: FieldChange.Detail = .freeText) -> [FieldChange] {
+        settings(showing: detail).changes(since: earlier.settings(showing: detail))
+    }
+
+    private func settings(showing detail: FieldChange.Detail) -> Settings {
+        let visible: Service? =
+            switch detail {
+            case .settings: withoutFreeText
+            case .freeText: redacted
+            case .everything: nil
+            }
+        return Settings(of: AppFile.node(of: self), visible: visible.map { AppFile.node(of: $0) })
     }
 }
 
 extension App {
-    /// Returns the differences from an earlier version of the app, with the fields and masks that `sctl deploy --dry-run` uses.
+    /// Returns the differences from an earlier version of the app, with the fields that `sctl deploy --dry-run` lists.
+    ///
+    /// Variables and passwords are masked. Unlike in a dry run, commands and labels are not.
     ///
     /// The order of services and of environment variables is ignored. Image names are compared as text, so call
     /// ``validated()`` first on an app that you built in code. To find the replicas that a change recreates, use
@@ -50,28 +69,37 @@ extension App {
         return AppDifference(
             addedServices: new.keys.filter { old[$0] == nil }.sorted(),
             removedServices: old.keys.filter { new[$0] == nil }.sorted(),
-            changedServices: new.compactMapValues { old[$0.name].map($0.fieldChanges(since:))?.nonEmpty },
+            changedServices: new.compactMapValues { service in
+                old[service.name].map { service.fieldChanges(since: $0) }?.nonEmpty
+            },
             changedFields: fieldChanges(since: earlier)
         )
     }
 
     /// The settings of the app itself that differ from an earlier version. Services are not compared.
-    package func fieldChanges(since earlier: App) -> [FieldChange] {
-        let old = AppFile.node(of: earlier, services: [])
-        let new = AppFile.node(of: self, services: [])
-        return Settings(of: new, visible: new).changes(since: Settings(of: old, visible: old))
+    package func fieldChanges(since earlier: App, showing detail: FieldChange.Detail = .freeText) -> [FieldChange] {
+        settings(showing: detail).changes(since: earlier.settings(showing: detail))
+    }
+
+    private func settings(showing detail: FieldChange.Detail) -> Settings {
+        var visible: App = self
+        if detail == .settings { visible.labels = labels.withoutUsersValues }
+        return Settings(
+            of: AppFile.node(of: self, services: []),
+            visible: detail == .everything ? nil : AppFile.node(of: visible, services: [])
+        )
     }
 }
 
 /// A document flattened into JSON texts by path.
 private struct Settings {
     private let values: [String: String]
-    private let visibleValues: [String: String]
+    private let visibleValues: [String: String]?
 
-    /// - Parameter visible: the same document without its secrets.
-    init(of node: JSONNode, visible: JSONNode) {
+    /// - Parameter visible: the same document without its secrets; nil to mask nothing.
+    init(of node: JSONNode, visible: JSONNode?) {
         values = Dictionary(Self.flatten(node, at: "")) { _, last in last }
-        visibleValues = Dictionary(Self.flatten(visible, at: "")) { _, last in last }
+        visibleValues = visible.map { Dictionary(Self.flatten($0, at: "")) { _, last in last } }
     }
 
     func changes(since old: Settings) -> [FieldChange] {
@@ -84,7 +112,8 @@ private struct Settings {
     }
 
     private func text(at path: String) -> String? {
-        values[path].map { $0 == visibleValues[path] ? $0.maskingURLPasswords : FieldChange.mask }
+        guard let visibleValues else { return values[path] }
+        return values[path].map { $0 == visibleValues[path] ? $0.maskingURLPasswords : FieldChange.mask }
     }
 
     private static func flatten(_ node: JSONNode, at path: String) -> [(String, String)] {

@@ -207,7 +207,19 @@ extension Service {
         return service
     }
 
-    fileprivate static let hiddenText = "(hidden)"
+    /// ``withoutFreeText``, with the names of the variables. This is what `sctl apps inspect` shows unless it is asked for more.
+    package var withoutValues: Service {
+        var service: Service = withoutFreeText
+        service.process.env = process.env.map { variable in
+            let name: [UInt8] = Array(variable.utf8.prefix { $0 != UInt8(ascii: "=") })
+            // An empty value, or one that only refers to secrets, reveals nothing.
+            let rest: Int = Secret.expand(variable) { _ in [] }.count - name.count
+            return rest <= 1 ? variable : "\(String(decoding: name, as: UTF8.self))=\(Self.hiddenText)"
+        }
+        return service
+    }
+
+    package static let hiddenText: String = "(hidden)"
 }
 
 extension App {
@@ -218,8 +230,25 @@ extension App {
         app.services = services.map(\.withoutFreeText)
         return app
     }
+
+    /// See ``Service/withoutValues``.
+    package var withoutValues: App {
+        var app: App = self
+        app.labels = labels.withoutUsersValues
+        app.services = services.map(\.withoutValues)
+        return app
+    }
 }
 
 extension Labels {
     package var withoutValues: Labels { Labels(dictionary.mapValues { _ in Service.hiddenText }) }
+
+    /// The labels with only those values that Stellar has set.
+    package var withoutUsersValues: Labels {
+        var labels: Labels = withoutValues
+        for (key, value) in dictionary where key.hasPrefix("stellar.") || key.hasPrefix("containerd.io/") {
+            labels[key] = value
+        }
+        return labels
+    }
 }

@@ -41,7 +41,7 @@ struct RoundTripTests {
             let image = try await host.push("busybox", .busybox())
             let original = Self.app(image, host.directory)
             try await host.sctl("apps", "create", "-f", host.file("original.json", original))
-            let printed = try await host.sctl("apps", "inspect", "round", flags[0], flags[1])
+            let printed = try await host.sctl("apps", "inspect", "round", flags[0], flags[1], "--show-values")
             let containers = try await host.containerd.ctr("containers", "ls", "-q")
             try await host.sctl("apps", "delete", "round")
 

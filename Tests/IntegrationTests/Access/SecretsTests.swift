@@ -72,9 +72,11 @@ struct SecretsTests {
             for verb in ["history", "events"] { printed += try await front.sctl(verb, "shop") }
             printed += try await front.sctl("why", "--verbose", "shop")
             printed += try await front.sctl("secrets", "list", "-o", "json")
-            printed += try await front.sctl("apps", "inspect", "shop", "-o", "json")
+            printed += try await front.sctl("apps", "inspect", "shop", "-o", "json", "--show-values")
             printed += try await home.ctr("containers", "info", "shop.other.0")
-            try await expectValue(front.sctl("apps", "inspect", "shop")) { $0.contains("OLD=pg://me:xxxxx@db") }
+            try await expectValue(front.sctl("apps", "inspect", "shop")) {
+                $0.contains("OLD=(hidden)") && $0.contains("PW=secret://pw")
+            }
             let directories = [home.dataDirectory, try #require(home.containerd).directory]
             for value in Self.values + [made] { #expect(!printed.contains(value)) }
             for value in Self.values + [made] {

@@ -9,10 +9,13 @@ import SwiftProtobuf
 struct ApplicationInspection {
     let app: ApplicationApp
     private let proxy: ProxyStatusResponse?
+    /// Whether to print the values of environment variables.
+    private let showsValues: Bool
 
     /// `proxy` supplies the ports for endpoint URLs. If it is nil, the default ports are assumed.
-    init(_ app: ApplicationApp, proxy: ProxyStatusResponse? = nil) {
+    init(_ app: ApplicationApp, proxy: ProxyStatusResponse? = nil, showsValues: Bool = false) {
         (self.app, self.proxy) = (app, proxy)
+        self.showsValues = showsValues
     }
 
     var text: String {
@@ -27,7 +30,7 @@ struct ApplicationInspection {
             lines.append("")
         }
         // Print app labels last, so that scripts written for the original Stellar's output keep working.
-        if !app.labels.isEmpty { lines += ["Labels:"] + app.labels.map { "  \($0)" } + [""] }
+        if !app.labels.isEmpty { lines += ["Labels:"] + app.labels.map { "  \($0.withoutRemedies)" } + [""] }
         return lines.map(\.singleLine).joined(separator: "\n") + "\n"
     }
 
@@ -36,7 +39,7 @@ struct ApplicationInspection {
         let groups = Dictionary(grouping: app.replicas) { ReplicaName($0.name).service }
         return groups.sorted { $0.key < $1.key }.map { name, replicas in
             let sorted = replicas.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-            return ServiceBlock(name: name, replicas: sorted, proxy: proxy)
+            return ServiceBlock(name: name, replicas: sorted, proxy: proxy, showsValues: showsValues)
         }
     }
 }
@@ -66,6 +69,7 @@ private struct ServiceBlock {
     /// The service's replicas; never empty. The spec is taken from the first one.
     let replicas: [RuntimeReplica]
     let proxy: ProxyStatusResponse?
+    let showsValues: Bool
 
     var lines: [String] {
         guard let first = replicas.first else { return [] }
@@ -77,7 +81,7 @@ private struct ServiceBlock {
         ]
         if !first.labels.isEmpty {
             lines.append("  Labels:")
-            lines += LabelOrder.sorted(first.labels).map { "    \($0)" }
+            lines += LabelOrder.sorted(first.labels).map { "    \($0.withoutRemedies)" }
         }
         if !first.endpoints.isEmpty {
             lines.append("  Endpoints:")
@@ -89,13 +93,13 @@ private struct ServiceBlock {
             + (service?.ports ?? []).map { port in port.mode.map { "port \(port) (\($0.rawValue))" } ?? "port \(port)" }
         if !places.isEmpty { lines += ["  Reached at:"] + places.map { "    - \($0)" } }
         if !first.imageDigest.isEmpty { lines.append("  Digest: \(first.imageDigest)") }
-        return lines + (service.map(Self.settings) ?? []) + replicaLines
+        return lines + (service.map(settings) ?? []) + replicaLines
     }
 
     /// Formats a service's mounts, volumes, environment and limits, omitting empty sections.
-    private static func settings(_ service: Service) -> [String] {
+    private func settings(_ service: Service) -> [String] {
         func block(_ title: String, _ lines: [String]) -> [String] {
-            lines.isEmpty ? [] : ["  \(title):"] + lines.map { "    - \($0)" }
+            lines.isEmpty ? [] : ["  \(title):"] + lines.map { "    - \($0.withoutRemedies)" }
         }
         let mounts = service.mounts.map { mount in
             let options = mount.options.isEmpty ? "" : " (\(mount.options.joined(separator: ", ")))"
@@ -114,17 +118,8 @@ private struct ServiceBlock {
         return block("Mounts", mounts) + block("Volumes", volumes)
             + block("Files", service.files.map { $0.destination + ($0.readOnly ? " (read-only)" : "") })
             + block("Secrets", service.secrets.map { "\($0.name) at \($0.destination)" })
-            + block("Environment", service.process.env.map(masked))
+            + block("Environment", (showsValues ? service : service.withoutValues).process.env)
             + block("Limits", limits)
-    }
-
-    /// Hides the value of an environment variable whose name suggests a secret, and passwords in URLs.
-    /// `-o json` still shows them, because its output can be deployed again.
-    private static func masked(_ variable: String) -> String {
-        let name = variable.prefix { $0 != "=" }
-        let isSecret = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL"].contains { name.uppercased().contains($0) }
-        let isReference = Secret.expand(variable) { _ in [] }.elementsEqual("\(name)=".utf8) && variable != "\(name)="
-        return isSecret && !isReference ? "\(name)=***" : variable.maskingURLPasswords
     }
 
     private static func lines(_ endpoint: RuntimeEndpoint) -> [String] {

@@ -140,7 +140,7 @@ enum PlanTable {
             if change.field.hasPrefix("files[") {
                 summary = change.oldValue == nil ? "added" : change.newValue == nil ? "removed" : "changed"
             }
-            changes += "  \("\(change.field): \(summary)".singleLine)\n"
+            changes += "  \("\(change.field): \(summary)".singleLine.withoutRemedies)\n"
         }
         var downtime = plan.risks.filter { $0.kind == .downtime }.map {
             "Downtime for \($0.subject): \($0.message).".singleLine + "\n"

@@ -29,6 +29,7 @@ struct Deploy: Verb {
     @OptionGroup var up: UpOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
+    @OptionGroup var values: ValuesOption
 
     @Option(help: ArgumentHelp("Deploy the images that this environment is running.", valueName: "name"))
     var promote: String?
@@ -260,6 +261,7 @@ struct Deploy: Verb {
         options.alwaysBuilds = build
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
         options.promotesFrom = promote
+        options.showsValues = values.showValues
         options.repeatsAdvice = verbose || dry.dryRun
         options.acceptedRisks = Set(
             DeployRisk.Kind.allCases.filter { yes && !$0.isExposure || input.allow.contains(.risk($0)) }

@@ -62,7 +62,7 @@ extension ApplicationsRollback {
                 }
             )
         }
-        let plans = await client.plan(rollingBackDeploy: deploy, at: sites)
+        let plans = await client.plan(rollingBackDeploy: deploy, at: sites, showingValues: values.showValues)
         var risks = SiteMessages(siteCount: plans.count)
         for (site, plan) in plans { if let risk = plan.migrationRisk { risks.add(risk, of: site.name, app: site.app) } }
         for line in risks.lines { console.warn(line) }

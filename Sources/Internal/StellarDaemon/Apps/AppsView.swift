@@ -3,7 +3,7 @@ import StellarAgent
 import StellarCore
 import StellarHost
 import StellarOrchestrator
-import StellarState
+package import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
@@ -44,16 +44,24 @@ package struct AppsView: Sendable {
     }
 
     /// Returns the lines that `sctl why` prints for an app, a service or a replica.
-    package func why(_ name: String, isVerbose: Bool = true) async throws -> [String] {
+    package func why(
+        _ name: String,
+        isVerbose: Bool = true,
+        for requester: Requester = .daemon
+    ) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         let snapshot = await snapshot()
-        let explainer = AppExplainer(selection, snapshot, isVerbose: isVerbose)
+        let explainer = AppExplainer(selection, snapshot, isVerbose: isVerbose, for: requester)
         guard let lines = explainer.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
         return lines
     }
 
     /// Returns an app's revisions, newest first.
-    func history(of name: String, withDetails: Bool = true) throws -> [ApplicationVersion] {
+    ///
+    /// - Parameters:
+    ///   - withDetails: false for the view role, which does not learn what has changed in the fields that it cannot read.
+    ///   - showsValues: whether the diffs have the values of those fields.
+    func history(of name: String, withDetails: Bool = true, showsValues: Bool = false) throws -> [ApplicationVersion] {
         let desired = try reconciler.cache.current.desired(name)
         let history = AppHistory(of: name, in: reconciler.store)
         let current = history.current(in: desired)
@@ -72,17 +80,26 @@ package struct AppsView: Sendable {
                     version.author = commit.author
                 }
                 version.createdAt.seconds = revision.time
-                version.changes = withDetails ? revision.detailedChanges ?? revision.changes : revision.changes
+                version.changes =
+                    withDetails ? revision.detailedChanges ?? revision.changes : revision.changes.map(Self.withoutPaths)
                 version.current = revision == current
                 version.failure = revision.failure
                 version.lost = revision.wasLost || lost.contains(revision)
                 guard let earlier = history[revision.release.parent]?.release else { return }
                 version.diff = ApplicationFieldChange.between(
                     (shown(earlier.app), earlier.images),
-                    and: (shown(revision.release.app), revision.release.images)
+                    and: (shown(revision.release.app), revision.release.images),
+                    showsValues: withDetails && showsValues
                 )
             }
         }
+    }
+
+    /// Removes the paths from a stored summary such as `web: file /etc/web.conf, labels`.
+    private static func withoutPaths(_ summary: String) -> String {
+        summary.split(separator: ", ").map { part in
+            part.firstRange(of: "file /").map { "\(part[..<$0.lowerBound])a file" } ?? String(part)
+        }.joined(separator: ", ")
     }
 
     private func snapshot() async -> AppsSnapshot {

@@ -97,7 +97,7 @@ extension Orchestrator {
         let app = (preview.after ?? preview.before)?.app.name ?? ""
         var response = ApplicationPlanResponse()
         response.steps =
-            preview.preStartSteps
+            preview.preStartSteps(showsValues: request.showValues)
             + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app), policy: context.policy)
         if let reason = preview.backup?.reason {
             response.steps.insert(
@@ -109,9 +109,10 @@ extension Orchestrator {
         response.migrationRisk = preview.migrationRisk ?? ""
         let splits: [DataSplit] = preview.dataSplits(by: planned.command, catalog: context.cache.volumeCatalog(of: app))
         response.splitData = splits.map { split in .with { ($0.name, $0.message) = (split.name, split.message) } }
-        response.changes = preview.changes
+        response.changes = preview.changes(showsValues: request.showValues)
         response.publicPorts = preview.ports.opened.map { ApplicationPortChange($0) }
         response.closedPorts = preview.ports.closed.map { ApplicationPortChange($0) }
+        response.firewalledPorts = preview.firewalledPorts.map { ApplicationPortChange($0) }
         if let after = preview.after {
             response.newPrivileges = after.app.newPrivileges(since: preview.before?.app ?? App(name: app, services: []))
             {
@@ -199,24 +200,29 @@ extension ChangePlan {
     }
 
     /// The `pre_start` steps that would run. Their node is chosen only when they start.
-    fileprivate var preStartSteps: [ApplicationPlanStep] {
+    fileprivate func preStartSteps(showsValues: Bool) -> [ApplicationPlanStep] {
         guard let app = after?.app else { return [] }
         return app.services.flatMap { service in
-            service.redacted.preStart.enumerated().filter { runs[service.name]?.contains($0.offset) == true }.map {
-                _,
+            service.preStart.enumerated().filter { runs[service.name]?.contains($0.offset) == true }.map {
+                index,
                 step in
                 .with { message in
                     message.replica = "\(app.name).\(service.name)"
                     message.action = "run"
-                    message.note = "pre_start: \(step.command.joined(separator: " "))"
+                    message.note = "pre_start step \(index + 1)"
+                    if showsValues { message.note += ": \(step.command.joined(separator: " ").withoutRemedies)" }
                 }
             }
         }
     }
 
-    fileprivate var changes: [ApplicationFieldChange] {
+    fileprivate func changes(showsValues: Bool) -> [ApplicationFieldChange] {
         guard let before, let after else { return [] }
-        return ApplicationFieldChange.between((before.app, before.images), and: (after.app, after.images))
+        return ApplicationFieldChange.between(
+            (before.app, before.images),
+            and: (after.app, after.images),
+            showsValues: showsValues
+        )
     }
 }
 
@@ -225,8 +231,11 @@ extension ApplicationFieldChange {
     typealias Version = (app: App, images: [String: String])
 
     /// The settings that differ between two versions of an app, in the services that both have.
-    static func between(_ before: Version, and after: Version) -> [ApplicationFieldChange] {
-        var changes = after.app.fieldChanges(since: before.app).map { ApplicationFieldChange($0, of: after.app.name) }
+    static func between(_ before: Version, and after: Version, showsValues: Bool) -> [ApplicationFieldChange] {
+        let detail: FieldChange.Detail = showsValues ? .everything : .settings
+        var changes = after.app.fieldChanges(since: before.app, showing: detail).map {
+            ApplicationFieldChange($0, of: after.app.name)
+        }
         for (var new, newPinned) in zip(after.app.services, after.app.pinned(to: after.images).services) {
             guard var old = before.app.service(named: new.name) else { continue }
             if old.image == newPinned.image { new.image = old.image }
@@ -235,7 +244,7 @@ extension ApplicationFieldChange {
                 old.image = ImageReference(old.image)?.pinned(to: oldDigest).description ?? old.image
                 new.image = newPinned.image
             }
-            changes += new.fieldChanges(since: old).map {
+            changes += new.fieldChanges(since: old, showing: detail).map {
                 ApplicationFieldChange($0, of: "\(after.app.name).\(new.name)")
             }
         }
