@@ -44,6 +44,16 @@ struct LimitedLoginTests {
         }
     }
 
+    @Test func diskUsageHasOnlyTotalsAndOwnApps() {
+        var health = ClusterHealthResponse()
+        let kinds = ["volumes", "volume/bank.data", "volume/shop.data", "replica/bank.db.0", "replica/shop.web.0"]
+        health.nodes = [.with { $0.health.diskUsage = kinds.map { kind in .with { $0.kind = kind } } }]
+        #expect(
+            caller.visiblePart(of: health).nodes[0].health.diskUsage.map(\.kind)
+                == ["volumes", "volume/shop.data", "replica/shop.web.0"]
+        )
+    }
+
     @Test func healthAndAlertsQuoteNoOtherApp() {
         var health = ClusterHealthResponse()
         health.problems = ["bank"]

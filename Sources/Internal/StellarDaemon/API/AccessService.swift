@@ -107,7 +107,10 @@ struct AccessService: Sendable {
     private var addressMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Access.addresses) { (_: Google_Protobuf_Empty, caller) in
-                var response = await listing(includesSSH: caller.identity?.role.includes(.admin) ?? true)
+                var response = await listing(
+                    apps: caller.identity?.apps ?? [],
+                    includesSSH: caller.identity?.role.includes(.admin) ?? true
+                )
                 response.authority = try parts.identity.authority.certificate
                 response.retired = await retirement?.turnsClientsAway() ?? false
                 return response
@@ -119,16 +122,19 @@ struct AccessService: Sendable {
         ]
     }
 
-    private func listing(includesSSH: Bool) async -> AccessAddressesResponse {
+    /// - Parameter patterns: The apps that the login is limited to. It gets only their domains.
+    private func listing(apps patterns: [String], includesSSH: Bool) async -> AccessAddressesResponse {
+        let login: Requester = Requester(role: .view, apps: patterns)
+        let apps: [App] = cache.current.apps.values.map(\.app).filter { login.covers(app: $0.name) }
         var response = ClientAddresses(store: cache.store, nodes: await cluster.nodes())
-            .listing(apps: cache.current.apps.values.map(\.app), publicAddress: publicAddress, includesSSH: includesSSH)
+            .listing(apps: apps, publicAddress: publicAddress, includesSSH: includesSSH)
         response.cluster = parts.identity.own.cluster
         return response
     }
 
     private func withAddresses(_ login: AccessGrantResponse) async -> AccessGrantResponse {
         var login = login
-        let listed = await listing(includesSSH: false)
+        let listed = await listing(apps: login.credential.apps, includesSSH: false)
         login.addresses = listed.addresses
         login.domains = listed.domains
         return login

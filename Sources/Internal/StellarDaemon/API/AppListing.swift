@@ -28,7 +28,7 @@ extension Caller {
 
 extension [String] {
     /// Replaces problems or warnings with their number, because their text can quote any app.
-    fileprivate mutating func hideDetails() {
+    mutating func hideDetails() {
         if !isEmpty { self = ["\(count) not shown, because this login is limited to some apps"] }
     }
 }
@@ -73,13 +73,32 @@ extension VolumeListResponse: AppListing {
         trash.removeAll { !caller.covers(name: $0.volume) }
         // Problems and warnings are text about the volumes that the request has selected.
         guard volumes.count + trash.count < count else { return }
+        if volumes.isEmpty { (problems, warnings) = ([], []) }
         problems.hideDetails()
         warnings.hideDetails()
     }
 }
 
+extension ApplicationPlanResponse: AppListing {
+    mutating func limit(to caller: Caller) {
+        publicPorts.removeAll { !caller.covers(name: $0.name) }
+        closedPorts.removeAll { !caller.covers(name: $0.name) }
+    }
+}
+
+extension NameserverResolveResponse: AppListing {
+    mutating func limit(to caller: Caller) {
+        // The usual explanation tells another app's name from an unused one.
+        if answers.isEmpty { explanation = "the app's containers get no record for this name" }
+    }
+}
+
 extension HealthNodeHealth: AppListing {
     mutating func limit(to caller: Caller) {
+        // A kind without a slash is one of the node's totals.
+        diskUsage.removeAll { usage in
+            usage.kind.split(separator: "/", maxSplits: 1).dropFirst().contains { !caller.covers(name: String($0)) }
+        }
         problems.hideDetails()
         warnings.hideDetails()
     }

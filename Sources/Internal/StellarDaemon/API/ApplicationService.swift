@@ -108,17 +108,19 @@ struct ApplicationService: Sendable {
                 if let warning = await apps.context.minorityWarning() { plan.warnings.append(warning) }
                 return plan
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
-            .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
+            .unary(StellarMethods.Application.why, checkedBy: permissions) {
+                (request: ApplicationWhyRequest, _, requester) in
                 var response = ApplicationWhyResponse()
                 response.lines = await apps.maintenance.blockedDrains(of: request.name)
-                response.lines += try await view.why(request.name, isVerbose: request.verbose)
+                response.lines += try await view.why(request.name, isVerbose: request.verbose, for: requester)
                 return response
             },
             .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
                 var response = ApplicationHistoryResponse()
                 response.versions = try view.history(
                     of: request.name,
-                    withDetails: permissions.showsDetails(to: caller)
+                    withDetails: permissions.showsDetails(to: caller),
+                    showsValues: request.showValues
                 )
                 response.missing = await apps.context.nodesWithUnseenChanges(to: request.name).map(\.missing)
                 let lost = await images.versionsWithoutImages(of: request.name)
@@ -209,7 +211,9 @@ struct ApplicationService: Sendable {
         if outcome.error == nil {
             // Warn about problems that may keep clients from reaching the replicas.
             if warnsOfProblems {
-                outcome.warn(await problems().map { "\(node): \($0)" })
+                var current: [String] = await problems()
+                if call.caller.isLimited { current.hideDetails() }
+                outcome.warn(current.map { "\(node): \($0)" })
                 outcome.warn(apps.context.store.hostProblems(on: await apps.context.nodes().availableIDs))
             }
             if let app {

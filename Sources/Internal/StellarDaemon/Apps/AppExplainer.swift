@@ -13,13 +13,16 @@ struct AppExplainer {
     private let selection: Selection
     private let snapshot: AppsSnapshot
     private let isVerbose: Bool
+    /// The reader, whose login may be limited to some apps.
+    private let requester: Requester
 
     /// For this many seconds after a restart, a running replica is reported because it may be in a crash loop.
     private static let recentRestart: Int64 = 60
     /// For this many seconds, an out-of-memory kill is reported, so that last night's alert can still be explained.
     private static let recentKill: Int64 = 24 * 3600
 
-    init(_ selection: Selection, _ snapshot: AppsSnapshot, isVerbose: Bool) {
+    init(_ selection: Selection, _ snapshot: AppsSnapshot, isVerbose: Bool, for requester: Requester) {
+        self.requester = requester
         self.isVerbose = isVerbose
         self.selection = selection
         self.snapshot = snapshot
@@ -221,7 +224,10 @@ struct AppExplainer {
                 member.access.isOnHost
                 ? "the host network"
                 : "the network\(networks.count == 1 ? "" : "s") \(networks.joined(separator: ", "))"
-            let clients = topology.clients(of: service, in: selection.app)
+            let clients = topology.clients(of: service, in: selection.app).filter {
+                requester.covers(app: String($0.prefix { $0 != "." }))
+            }
+            let scope: String = requester.apps.isEmpty ? "" : " Apps that this login does not cover are not listed."
             let isExposed = snapshot.cache.apps[selection.app]?.app.service(named: service)?.isExposed == true
             let exposure = isExposed ? " Its published ports and URLs can also be reached from other networks." : ""
             let list =
@@ -229,7 +235,7 @@ struct AppExplainer {
                 ? "\(clients.count) services. To list them: \(Remedy("why", name, "--verbose"))"
                 : clients.joined(separator: ", ")
             return
-                "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list).\(exposure)"
+                "\(name) is on \(place), and can be reached by \(clients.isEmpty ? "no other service" : list).\(scope)\(exposure)"
         }
     }
 
@@ -238,7 +244,9 @@ struct AppExplainer {
     /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
         ProxyRoutes(snapshot.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
-            "The proxy routes \(refused.host) to the older app \(refused.holder). Use a different host name."
+            let holder: String =
+                requester.covers(app: refused.holder) ? "the older app \(refused.holder)" : "an older app"
+            return "The proxy routes \(refused.host) to \(holder). Use a different host name."
         }
     }
 

@@ -38,7 +38,7 @@ package struct Requester: Sendable {
 
     package var isAdmin: Bool { role.includes(.admin) }
 
-    func covers(app: String) -> Bool { identity.covers(app: app) }
+    package func covers(app: String) -> Bool { identity.covers(app: app) }
 
     private var identity: AccessIdentity {
         var identity = AccessIdentity(cluster: "relayed", role: role, name: name.isEmpty ? "root" : name)

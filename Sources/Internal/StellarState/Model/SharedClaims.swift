@@ -22,6 +22,24 @@ extension Requester {
         )
     }
 
+    /// Refuses an app that needs a host name or port of an app that this login does not cover, without naming that app.
+    ///
+    /// Call it before the checks for every role, whose errors say more.
+    package func checkConflicts(of app: App, among all: [String: DesiredApp], proxyPorts: [UInt16]) throws(StellarError)
+    {
+        guard !apps.isEmpty else { return }
+        let foreign: [DesiredApp] = all.values.filter { !covers(app: $0.app.name) }
+        if let host = ProxyRoutes.holder(of: app, among: foreign)?.host {
+            throw StellarError(.alreadyExists, "host name \(host) is already used by another app; choose another name")
+        }
+        let objection: String? = PortTable.objection(to: app, among: foreign, front: proxyPorts)
+        guard objection != PortTable.objection(to: app, among: [DesiredApp](), front: proxyPorts) else { return }
+        throw StellarError(
+            .alreadyExists,
+            "another app uses a port that \(app.name) or its host names need; a login without --apps can see which"
+        )
+    }
+
     /// Puts the services that name no network on a network of their app, if this client may not join the cluster's default one.
     package func confining(_ app: App, replacing current: DesiredApp?) -> App {
         let name = ServiceNetwork.clusterDefault.name
@@ -60,8 +78,8 @@ private struct SharedClaims {
         for host in app.domains where !kept.contains(host) {
             if host.contains("*") || IPv4Address(host) != nil { return "use the host name \(host). \(Self.deployOnce)" }
             let wildcard = ProxyRoutes.wildcard(above: host)
-            if let holder = foreign.first(where: { $0.domains.contains(wildcard) }) {
-                return "use \(host), which is already served by the app \(holder.name). \(Self.deployOnce)"
+            if foreign.contains(where: { $0.domains.contains(wildcard) }) {
+                return "use \(host), which is already served by another app. \(Self.deployOnce)"
             }
         }
         return nil
@@ -82,10 +100,10 @@ private struct SharedClaims {
             func mounts(_ app: App) -> Bool {
                 app.services.flatMap(\.mounts).contains { $0.source.pathParts == directory.pathParts }
             }
-            guard mounts(app), !current.contains(where: mounts), let user = foreign.first(where: mounts) else {
+            guard mounts(app), !current.contains(where: mounts), foreign.contains(where: mounts) else {
                 continue
             }
-            return "mount \(directory), which the app \(user.name) uses. \(Self.deployOnce). Or use a volume"
+            return "mount \(directory), which another app uses. \(Self.deployOnce). Or use a volume"
         }
         return nil
     }
