@@ -44,7 +44,14 @@ struct JobService: Sendable {
                 },
                 .serverStreaming(StellarMethods.Jobs.logs) {
                     (request: JobsLogsRequest, writer: RPCResponseWriter<JobsLogsResponse>, call) in
-                    try await logs(request, for: permissions.requester(of: call)) { try await writer.send($0) }
+                    let viewer: ViewerLogs? = ViewerLogs(for: call.caller, store: agent.store)
+                    try await logs(request, for: permissions.requester(of: call)) { response in
+                        guard let viewer else { return try await writer.send(response) }
+                        var shown: JobsLogsResponse = response
+                        // Only the last response has the run.
+                        shown.records = viewer.masking(response.records) + (response.hasRun ? viewer.finish() : [])
+                        try await writer.send(call.caller.shown(shown))
+                    }
                 },
             ]
         )

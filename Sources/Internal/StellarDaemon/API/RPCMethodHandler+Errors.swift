@@ -13,7 +13,7 @@ extension RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
             try await withStatus {
                 try call.accept(request)
-                return call.caller.visiblePart(of: try await body(request, call.caller))
+                return try call.caller.shown(try await body(request, call.caller))
             }
         }
     }
@@ -39,7 +39,7 @@ extension RPCMethodHandler {
             try await withStatus {
                 try call.accept(request)
                 let requester = try permissions.requester(of: call)
-                return call.caller.visiblePart(of: try await body(request, call.caller, requester))
+                return try call.caller.shown(try await body(request, call.caller, requester))
             }
         }
     }

@@ -288,13 +288,13 @@ extension DesiredApp {
         return obstacle(to: service, status: status) ?? "about to start"
     }
 
-    /// Names the next step of a staged service: `the job`, or `pre_start step 2 (./manage.py migrate)`.
+    /// Names the next step of a staged service: `the job`, or `pre_start step 2`.
+    ///
+    /// The text is stored, sent to alert receivers and shown to every role, so it must not quote the command.
     package func describeStep(of name: String) -> String {
         guard let service = app.service(named: name), let index = rollout?.stages[name]?.steps.first,
             service.preStart.indices.contains(index)
         else { return "the job" }
-        let command = service.preStart[index].command.joined(separator: " ").split(whereSeparator: \.isWhitespace)
-            .joined(separator: " ")
-        return "pre_start step \(index + 1) (\(command.count > 40 ? command.prefix(40) + "…" : command))"
+        return "pre_start step \(index + 1)"
     }
 }

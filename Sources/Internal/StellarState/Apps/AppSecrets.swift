@@ -256,17 +256,6 @@ extension StoreBackend {
     package func secret(_ name: String, version: String, of app: String) -> SecretValue? {
         get(NestedKey(app, "\(name)/\(version)"), from: Tables.secretValues)
     }
-
-    /// Replaces the values of an app's secrets in a container's output, before it becomes part of an error or a status.
-    ///
-    /// Each line of a value is matched separately. Lines of fewer than six bytes would match by chance, and are skipped.
-    package func maskingSecrets(of app: String, in lines: [String]) -> [String] {
-        let values = rows(in: Tables.secretValues, under: app).flatMap {
-            String(decoding: $0.value.bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
-        }
-        let longestFirst = values.filter { $0.utf8.count >= 6 }.sorted { $0.utf8.count > $1.utf8.count }
-        return lines.map { longestFirst.reduce($0) { $0.replacing($1, with: FieldChange.mask) } }
-    }
 }
 
 /// The secret values that come with a command, and the sources of new ones.

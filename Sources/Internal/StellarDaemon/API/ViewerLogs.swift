@@ -1,0 +1,84 @@
+import FoundationEssentials
+import StellarAPI
+import StellarRPC
+import StellarState
+import Synchronization
+
+/// Masks secrets in the log records of one call, before a client can search them.
+///
+/// A value can span the records of a long or slowly written line, so the end of an unfinished line waits for its next part.
+final class ViewerLogs: Sendable {
+    private struct Stream: Hashable, Sendable {
+        var replica: String
+        var node: String
+        var isStderr: Bool
+    }
+
+    /// What a call has seen of one stream.
+    private struct StreamState: Sendable {
+        /// The latest record, with only the text that is held back.
+        var held: ReplicaLogRecord
+        /// Whether any of the stream's text has been sent.
+        var hasBegun: Bool
+    }
+
+    /// The start of the lines that runc and the init process write to a container's log. They quote its command.
+    private static let runtimePrefixes: [String] = ["runc create failed", "runc run failed", "[FATAL tini"]
+
+    private let mask: @Sendable (_ app: String) -> SecretMask
+    private let streams: Mutex<[Stream: StreamState]> = Mutex([:])
+
+    init(mask: @escaping @Sendable (_ app: String) -> SecretMask) { self.mask = mask }
+
+    /// Returns nil if the caller may read the secrets.
+    convenience init?(for caller: Caller, store: any StoreBackend) {
+        guard caller.isViewer else { return nil }
+        self.init { store.secretMask(of: $0) }
+    }
+
+    func masking(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
+        func app(of record: ReplicaLogRecord) -> String { String(record.replica.prefix { $0 != "." }) }
+        // Read the secrets for each batch, because they can change while a client follows the logs.
+        var masks: [String: SecretMask] = [:]
+        for name in Set(records.map(app)) { masks[name] = mask(name) }
+        var result: [ReplicaLogRecord] = []
+        for var record in records {
+            guard let mask = masks[app(of: record)] else { continue }
+            let stream: Stream = Stream(replica: record.replica, node: record.node, isStderr: record.isStderr)
+            let previous: StreamState? = streams.withLock { $0[stream] }
+            let text: [UInt8] = Array(previous?.held.text ?? Data()) + Array(record.text)
+            // The request's start time can be in the middle of a line.
+            let hadBegun: Bool = previous?.hasBegun ?? false
+            let (shown, rest) = mask.masking(text, lacksStart: !hadBegun, lacksEnd: record.partial)
+            record.text = Data(rest)
+            let state: StreamState = StreamState(held: record, hasBegun: hadBegun || !shown.isEmpty || !record.partial)
+            streams.withLock { $0[stream] = state }
+            record.text = Data(shown)
+            if Self.runtimePrefixes.contains(where: { shown.starts(with: $0.utf8) }) {
+                record.text = Data(ViewerText.redacting(String(decoding: shown, as: UTF8.self)).utf8)
+            }
+            result.append(record)
+        }
+        return result
+    }
+
+    /// Returns the text that is still held back. Call it after the last record.
+    func finish() -> [ReplicaLogRecord] {
+        let records: [ReplicaLogRecord] = streams.withLock { $0.values.map(\.held) }.filter { !$0.text.isEmpty }
+        return records.map { record in
+            var last: ReplicaLogRecord = record
+            last.text = Data(SecretMask.masking(rest: Array(record.text)))
+            return last
+        }
+    }
+}
+
+extension ReplicaLogRecord {
+    /// An event as the view role may see it.
+    var redactedEvent: ReplicaLogRecord {
+        var event: ReplicaLogRecord = self
+        event.text = Data(ViewerText.redacting(String(decoding: text, as: UTF8.self)).utf8)
+        event.eventFields = eventFields.mapValues { ViewerText.redacting($0) }
+        return event
+    }
+}
