@@ -112,7 +112,7 @@ struct BackupFaultTests {
             try await requireEqual(ChildProcess.check("ls", ["\(url)/locks"]), "")
 
             second.flags = ["--peer", first.address]
-            try await second.start()
+            try await second.start(approvedBy: first)
             for node in [first, second] { _ = try await node.sees([(first, "alive"), (second, "alive")]) }
             let moved = try await backUp(from: first, to: url) {
                 try await first.sctl("volumes", "move", "shop.data", "--to", second.name)

@@ -76,7 +76,7 @@ struct CopiedDiskTests {
             try await real.start()
             try await real.deploy(try await cluster.push("busybox", .busybox()))
             peer.flags = ["--peer", real.address]
-            try await peer.start()
+            try await peer.start(approvedBy: real)
             _ = try await real.sees([(real, "alive"), (peer, "alive")])
             try await eventually("the stores have synced") {
                 try await real.storedKeys().contains { $0.hasPrefix("disk-marks/\(peer.name)/") }

@@ -33,7 +33,7 @@ struct JoinFaultTests {
             let (seed, pair) = (cluster.nodes[0], cluster.nodes[1...])
             try await seed.start()
             for round in 1...Soak.either(3, long: 20) {
-                // The rounds can outlast a new cluster's admission window.
+                // A new cluster's admission window closes at its first app.
                 try await seed.sctl("cluster", "admission", "open", "15m")
                 // New machines: an empty disk and a new name.
                 for node in pair {
@@ -76,6 +76,8 @@ struct JoinFaultTests {
             }
             try await first.sees([(second, "alive"), (leaving, "alive")])
             try await first.create("web", image, replicas: 3)
+            try await first.sctl("cluster", "admission", "open", "15m")
+            try await cluster.settle()
             var replicas = 3
             try await Soak.rounds(2) { round in
                 // The peer of the joining node is the node that leaves.

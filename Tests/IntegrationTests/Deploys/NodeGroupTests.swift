@@ -3,7 +3,7 @@ import Testing
 
 @Suite(.tags(.full), .requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct NodeGroupTests {
-    @Test func initialWindowMakesNoPrivatePortPublic() async throws {
+    @Test func firstAppClosesTheWindowAndReopeningListsItsPorts() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (home, door) = (cluster.nodes[0], cluster.nodes[1])
             try await home.start()
@@ -12,12 +12,12 @@ struct NodeGroupTests {
                 services:
                   web: {image: "\(try await cluster.push("busybox", .busybox()))", ports: ["8123:80"], scale: 0}
                 """
-            try await home.sctl("deploy", "-f", home.file("compose.yaml", compose))
             try await eventually("the window opens") { home.logs("the admission window is open") }
-            try await ChildProcess.check(
-                "ip",
-                ["-n", door.namespace, "address", "add", "203.0.113.9/32", "dev", "eth0"]
-            )
+            try await home.sctl("deploy", "-f", home.file("compose.yaml", compose))
+            try await expectValue(home.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await home.sctl("apps", "delete", "home")
+            try await expectValue(home.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await home.sctl("deploy", "-f", home.file("compose.yaml", compose))
             door.flags = ["--peer", home.address]
             try door.launch()
             try await eventually("it waits") { door.logs("waiting to be admitted") }
@@ -25,6 +25,17 @@ struct NodeGroupTests {
                 $0.contains("Port 8123 of home.web becomes public")
             }
             try await door.responds()
+        }
+    }
+
+    @Test func firstSecretClosesTheWindow() async throws {
+        try await StellarCluster.with(1) { cluster in
+            let node = cluster.nodes[0]
+            try await node.start()
+            try await eventually("the window opens") { node.logs("the admission window is open") }
+            try await requireStatus(node.asUser("printf hunter2 | sctl --addr \(node.socket) secrets set shop.key"), 0)
+            try await expectValue(node.sctl("cluster", "admission")) { $0.contains("closed") }
+            try await expectValue(node.run("cluster", "health").errors) { !$0.contains("admission window") }
         }
     }
 

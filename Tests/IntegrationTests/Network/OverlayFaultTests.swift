@@ -64,6 +64,7 @@ struct OverlayFaultTests {
             }
             for node in [first, second] {
                 try await node.start()
+                if node === first { try await first.sctl("cluster", "admission", "open", "15m") }
                 try await node.holdsASubnet()
                 try await node.runs(image)
             }

@@ -73,7 +73,7 @@ struct CertificateOrderTests {
                     try await certificate(host, cluster.nodes[1])
                 }
             }
-            try await late.start()
+            try await late.start(approvedBy: first)
             for node in [first, late] {
                 for host in hosts {
                     // Check the first certificate that the node serves.
@@ -172,7 +172,7 @@ struct CertificateOrderTests {
             let ordered = try await eventually("it has a certificate", within: .seconds(200)) {
                 try await certificate("shop.org", first)
             }
-            try await second.start()
+            try await second.start(approvedBy: first)
             // A handshake without a certificate waits until no order is due, and here a renewal is always due.
             let search = ["\(second.dataDirectory)/proxy/storage", "-name", "shop.org.crt"]
             try await eventually("the certificate reaches the second node") {

@@ -15,8 +15,8 @@ struct ClusterAdmission: Verb {
             ADDRESS', unless its name is already known. Other hosts need a token, or approval with 'sctl cluster \
             admit'.
 
-            A new cluster opens the window for 15 minutes, for private IP addresses only. Opening it with this \
-            command also allows public addresses.
+            A new cluster opens the window for 15 minutes, for private IP addresses only, and closes it at its first \
+            app or secret. A window that you open with this command also allows public addresses, and stays open.
 
             EXAMPLES:
               sctl cluster admission           # Show the window and waiting hosts

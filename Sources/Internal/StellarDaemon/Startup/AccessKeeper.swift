@@ -28,7 +28,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
             await withDiscardingTaskGroup { group in
                 group.addTask {
                     await recordFounding()
-                    await logWindow()
+                    await watchWindow()
                 }
                 group.addTask { await trustPeer() }
                 group.addTask { await keepCertificate() }
@@ -76,11 +76,12 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
-    /// Logs when the admission window opens and closes.
-    private func logWindow() async {
+    /// Ends the initial admission window, and logs when a window opens and closes.
+    private func watchWindow() async {
         let logged = Mutex<String?>(nil)
         let controller = controller("cannot check the admission window", interval: .seconds(60))
-        await controller.run(on: [parts.records.store.changes(in: Tables.admissionWindow)]) {
+        await controller.run(on: parts.records.windowChanges()) {
+            try await parts.records.endInitialWindowIfDue()
             let warning = parts.admissions.windowWarning
             if logged.withLock({ exchange(&$0, with: warning) }) != warning {
                 parts.gossipKeys.logger.notice("\(warning ?? "the admission window is closed")")

@@ -21,7 +21,7 @@ package struct AccessRecords: Sendable {
     package enum Window: String, CaseIterable {
         /// Opened by `sctl cluster admission open`, for all directly connected networks.
         case manual
-        /// Opened when the cluster is created, for private addresses only.
+        /// Opened when the cluster is created, for private addresses only. It closes once there is anything to steal.
         case initial
     }
 
@@ -33,8 +33,34 @@ package struct AccessRecords: Sendable {
             guard let window = store.get(kind.rawValue, from: Tables.admissionWindow) else { return nil }
             // A clock that jumps back must not reopen an old window.
             let isOpen = now >= window.start.seconds - Self.clockTolerance && now < window.end.seconds
-            return isOpen ? window.end.seconds : nil
+            return isOpen && (kind == .manual || !hasPrivateData) ? window.end.seconds : nil
         }.max()
+    }
+
+    /// Whether the cluster has an app, a secret or anything else that a user would not hand to a neighboring host.
+    private var hasPrivateData: Bool {
+        let records: [[StoreEntry]] = [
+            store.entries(in: Tables.apps), store.entries(in: Tables.secretValues),
+            store.entries(in: Tables.pushedImages), store.entries(in: Tables.volumeClaims),
+            store.entries(in: Tables.registryLogins), store.entries(in: Tables.backupSettings),
+            store.entries(in: Tables.alertReceivers), store.entries(in: Tables.proxyFiles),
+        ]
+        return records.contains { !$0.isEmpty }
+    }
+
+    /// Deletes the initial window once the cluster has private data, so that removing an app does not reopen it.
+    package func endInitialWindowIfDue() async throws {
+        let key: String = Window.initial.rawValue
+        guard store.contains(key, in: Tables.admissionWindow), hasPrivateData else { return }
+        try await store.write([Tables.admissionWindow.delete(key)])
+    }
+
+    /// The changes that can open or close a window.
+    package func windowChanges() -> [TableFeed] {
+        [
+            store.changes(in: Tables.admissionWindow), store.changes(in: Tables.apps),
+            store.changes(in: Tables.secretValues),
+        ]
     }
 
     /// Opens a window for `length` seconds.
