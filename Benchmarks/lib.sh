@@ -141,7 +141,7 @@ push_image() {
 
 start_stellar() {
     background stellar env PATH="$bin:$PATH" "$bin/stellar" server --bind-addr 127.0.0.1 --advertise-addr 127.0.0.1 \
-        --data-dir "$work/stellar" --state-dir "$work/state" --containerd-addr "$work/containerd.sock" "$@"
+        --overlay routes --data-dir "$work/stellar" --state-dir "$work/state" --containerd-addr "$work/containerd.sock" "$@"
     stellar_pid=$pid
     wait_for 20 stellar inside "$bin/sctl" version
 }

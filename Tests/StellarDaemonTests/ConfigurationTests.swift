@@ -3,6 +3,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarPeers
 @testable import StellarState
 @testable import StellarSystem
 
@@ -26,6 +27,26 @@ import Testing
         try expectEqual(ConfigurationFile.text(apply(text)), text)
         try expectEqual(apply(text).nodeLabels, configuration.nodeLabels)
         try expectEqual(apply(text).cniTimeout, .seconds(90))
+    }
+
+    @Test func aNodeKeepsItsOverlayUntilTheSettingChangesIt() async throws {
+        try await TemporaryDirectory.with { directory in
+            let identity = try NodeIdentity.found(node: "a", in: "\(directory)/pki")
+            func start(_ text: String) throws -> DaemonConfiguration {
+                var configuration = try apply(text)
+                configuration.dataDirectory = directory
+                return try configuration.settlingOverlay(of: identity)
+            }
+            // Version 0.6 saved no overlay.
+            try expectEqual(start("{}").overlay, .routes)
+            try expectNil(start(ConfigurationFile.text(defaults())).chosenOverlay)
+            try expectEqual(start(#"{"Overlay": "wireguard"}"#).overlay, .wireguard)
+            try expectEqual(start("{}").overlay, .wireguard)
+            try identity.saveOverlay("")
+            #expect(throws: StartError.self) { try start("{}") }
+            try expectEqual(start(#"{"Overlay": "routes"}"#).overlay, .routes)
+            try expectEqual(start("{}").chosenOverlay, .routes)
+        }
     }
 
     @Test func flagsAndKeysSetTheSameValues() throws {

@@ -32,7 +32,7 @@ struct FirewalldTests {
     @Test func onlyWireGuardNeedsASecondInterface() {
         var configuration = DaemonConfiguration(hostName: "a", address: "10.0.0.1")
         #expect(configuration.interfaces == ["stellar0"])
-        configuration.overlay = .wireguard
+        configuration.configuredOverlay = .wireguard
         #expect(configuration.interfaces == ["stellar0", "wg-stellar0"])
     }
 

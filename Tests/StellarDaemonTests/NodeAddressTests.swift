@@ -78,6 +78,9 @@ struct NodeAddressTests {
         #expect(refusal(wireGuard: true).hasSuffix("--overlay wireguard"))
         #expect(refusal(from: "203.0.113.7", wireGuard: false).hasPrefix("this node connects through NAT"))
         #expect(refusal(from: "203.0.113.7", wireGuard: false).contains("\(Remedy("cluster", "encrypt"))"))
+        hello.acceptsWireguard = true
+        #expect(refusal(wireGuard: true).isEmpty && refusal(wireGuard: false).isEmpty)
+        hello.acceptsWireguard = false
         hello.usesWireguard = true
         #expect(refusal(wireGuard: false).hasSuffix("`sctl cluster encrypt`"))
         #expect(refusal(from: "203.0.113.7", wireGuard: true).isEmpty)

@@ -141,7 +141,8 @@ start_daemon() {
     remember https_port "$https"
     local server=("$bin/stellar" -D server --bind-addr "$node" --advertise-addr "$node")
     printf '\n$> %s\n' "${server[*]#"$bin"/}"
-    launch stellar "${server[@]}" --namespace "$namespace" --containerd-addr "$socket" \
+    # A node on the loopback address has no peers, so it needs neither a tunnel nor its UDP port.
+    launch stellar "${server[@]}" --overlay routes --namespace "$namespace" --containerd-addr "$socket" \
         --data-dir "$demo/data" --state-dir "$run/state" --bridge "$bridge" --registry-hosts-dir "$demo/certs.d" \
         --proxy-http-port "$http" --proxy-https-port "$https"
     await stellar "$bin/sctl" --addr "$api" cluster nodes

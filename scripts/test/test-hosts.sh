@@ -128,7 +128,6 @@ tunnel_bytes() { on 1 'wg show wg-stellar0 transfer' | awk '{sent += $3} END {pr
 serves_through_a_tunnel() {
     local before
     sctl node add "${hosts[1]}" --binary "$bin/stellar" --yes
-    sctl cluster encrypt
     eventually has_notes 2 first
     before=$(tunnel_bytes)
     eventually serves_file 2

@@ -97,6 +97,7 @@ page() { laptop curl -fsS -m 10 --connect-to "::server$1:" https://hello.example
 sets_up_a_bare_server() {
     on 1 '! command -v stellar && ! command -v containerd && ! command -v caddy'
     has 'Created a cluster' laptop env RELEASE=$release sh -ec "$(readme_block sh)"
+    on 1 'wg show wg-stellar0'
 }
 
 serves_the_page_over_https() {
@@ -108,7 +109,7 @@ serves_the_page_over_https() {
 }
 
 adds_a_second_server() {
-    has 'server2 joined the cluster' sctl node add root@203.0.113.8
+    has 'server2 joined the cluster (overlay wireguard)' sctl node add root@203.0.113.8
     eventually has 'Welcome to nginx' page 2
 }
 
@@ -214,6 +215,7 @@ changes_nothing_the_second_time() {
     before=$(on 1 "$state")
     has 'already part of a cluster' sctl cluster init root@server1
     refused 'has another version' sctl cluster init root@server1 --binary "$work/other"
+    refused 'only to a new cluster' sctl cluster init root@server1 --overlay routes
     [ "$(on 1 "$state")" = "$before" ]
 }
 
@@ -286,7 +288,9 @@ installer() {
 # test-upgrade.sh starts from the previous release instead.
 installs_another_build() {
     enable_ufw 2
-    sctl cluster init root@server1 --binary "$work/other"
+    sctl cluster init root@server1 --binary "$work/other" --overlay routes
+    refused 'overlay is routes' sctl node add root@server2 --binary "$work/other"
+    has 'now uses WireGuard' sctl cluster encrypt
     sctl node add root@server2 --binary "$work/other"
 }
 

@@ -39,7 +39,7 @@ installs() {
 }
 
 # Like a cloud's network, the switch drops packets from addresses that it does not know.
-falls_back_to_wireguard() {
+joins_through_wireguard() {
     enable_ufw 2
     laptop nft 'add table bridge cloud; add chain bridge cloud check { type filter hook forward priority 0; };
         add rule bridge cloud check ip saddr != 10.78.0.0/24 drop'
@@ -103,5 +103,5 @@ survives_a_restart_of_networkd() {
 write_project
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' "$work" "$work" > "$work/storage.conf"
 export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=$work/storage.conf
-steps loads_ubuntus_profiles installs falls_back_to_wireguard deploys_behind_ufw confines_containers \
+steps loads_ubuntus_profiles installs joins_through_wireguard deploys_behind_ufw confines_containers \
     restores_another_users_files stops_cleanly_at_a_reboot survives_a_power_cut_after_a_pull survives_a_restart_of_networkd

@@ -109,18 +109,40 @@ extension Overlay {
         return device
     }
 
-    private func makeDevice() async throws {
-        let name = wireguardName
-        let isInKernel = try await RouteSession.open { session in
-            do {
-                try session.createWireGuard(name)
-                return true
-            } catch let error as SystemCallError where error.number == EOPNOTSUPP {
-                return false
-            }
+    /// Says what this host lacks for WireGuard, and how to get it; nil if it lacks nothing. Leaves no device behind.
+    package func wireGuardObstacle() async throws -> String? {
+        guard ProgramSearch.path(of: "wg") != nil else { return "wg is missing; install the package wireguard-tools" }
+        let hasDevice: Bool = try await RouteSession.open { session in
+            if try device(in: &session) != nil { return true }
+            guard try makeKernelDevice(in: &session) else { return false }
+            let probe: Link = try wireGuardDevice(in: &session)
+            try session.delete(probe)
+            return true
         }
+        guard !hasDevice else { return nil }
+        guard ProgramSearch.path(of: "wireguard-go") != nil else {
+            return "the kernel has no WireGuard; install the package wireguard-go"
+        }
+        let tun: Int32 = open("/dev/net/tun", O_RDWR | O_CLOEXEC)
+        guard tun >= 0 else { return "the kernel has no WireGuard, and wireguard-go needs access to /dev/net/tun" }
+        close(tun)
+        return nil
+    }
+
+    /// - Returns: false if the kernel has no WireGuard.
+    private func makeKernelDevice(in session: inout RouteSession) throws -> Bool {
+        do {
+            try session.createWireGuard(wireguardName)
+            return true
+        } catch let error as SystemCallError where error.number == EOPNOTSUPP {
+            return false
+        }
+    }
+
+    private func makeDevice() async throws {
+        let isInKernel: Bool = try await RouteSession.open { try makeKernelDevice(in: &$0) }
         // The command returns once the device exists.
-        if !isInKernel { _ = try await run("wireguard-go", [name]) }
+        if !isInKernel { _ = try await run("wireguard-go", [wireguardName]) }
     }
 
     /// `wireguard-go` opens its socket some milliseconds after the device is up, and a new one for a new port.

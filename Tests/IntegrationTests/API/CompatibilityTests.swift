@@ -73,6 +73,7 @@ struct CompatibilityTests {
             try await cluster.pushRedis()
             let example = try String(contentsOfFile: "\(Checkout.root)/Examples/example.conf", encoding: .utf8)
             let pushed = try await cluster.randomImage("pushed", bytes: 1000).layout.directory
+            for node in cluster.nodes { node.useDefaultOverlay() }
             try await first.start()
             second.flags = ["--peer", "\(first.address):7946"]
             try await second.start()

@@ -23,6 +23,7 @@ extension StellarCluster {
             var sandbox: [String] = []
             var programs: String?
             var hasOwnHosts = false
+            var usesDefaultOverlay: Bool = false
             var clock: ShiftedClock?
             var containerd: TestContainerd?
             var registryHosts: String?
@@ -109,15 +110,22 @@ extension StellarCluster {
             ]
             if containerd != nil { arguments += ["--namespace", containerdNamespace] }
             if let hosts { arguments += ["--registry-hosts-dir", hosts] }
-            if flags.contains("wireguard") { arguments += ["--bridge", tunnelBridge] }
+            if !state.withLock({ $0.usesDefaultOverlay }) { arguments += ["--overlay", "routes"] }
+            if bridge == tunnelBridge { arguments += ["--bridge", tunnelBridge] }
             return arguments + NewestPrograms.daemonFlags
         }
+
+        /// Leaves the overlay to the daemon, from the next ``start()``. Other nodes get `routes`, which is faster to set up,
+        /// unless ``flags`` choose WireGuard.
+        package func useDefaultOverlay() { state.withLock { $0.usesDefaultOverlay = true } }
 
         /// A unique bridge name for a host with encrypted tunnels. The hosts share `/run`, where wireguard-go names a
         /// socket after each device, and the device name is derived from the first 12 bytes of the bridge name.
         package var tunnelBridge: String { String((port.dropFirst(4) + namespace).prefix(12)) }
 
-        package var bridge: String { flags.contains("wireguard") ? tunnelBridge : "stellar0" }
+        package var bridge: String {
+            state.withLock({ $0.usesDefaultOverlay || $0.flags.contains("wireguard") }) ? tunnelBridge : "stellar0"
+        }
 
         /// Removes the tunnel device, whose process would otherwise keep the network namespace alive.
         func removeTunnel() async {

@@ -126,7 +126,7 @@ package final class TestHost {
             stateDirectory, "--bridge", bridge,
             "--subnet", subnet, "--containerd-addr", containerd.address, "--namespace", containerd.namespace,
             "--registry-hosts-dir", "\(directory)/certs.d", "--proxy-http-port", "\(proxyPorts[0])",
-            "--proxy-https-port", "\(proxyPorts[1])",
+            "--proxy-https-port", "\(proxyPorts[1])", "--overlay", "routes",
         ] + NewestPrograms.daemonFlags
     }
 

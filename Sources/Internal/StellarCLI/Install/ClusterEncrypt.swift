@@ -8,8 +8,9 @@ struct ClusterEncrypt: Verb {
         abstract: "Switch all nodes to WireGuard over SSH.",
         usage: "sctl [global options] cluster encrypt",
         discussion: """
-            WireGuard encrypts the traffic between nodes, and lets machines behind NAT join. One node must accept \
-            connections from all others on 9000/tcp and on its WireGuardPort, which is 7947/udp by default.
+            Use this command for a cluster whose overlay is 'routes'. WireGuard encrypts the traffic between nodes, and \
+            lets machines behind NAT join. One node must accept connections from all others on 9000/tcp and on its \
+            WireGuardPort, which is 7947/udp by default.
 
             All daemons restart together, which briefly interrupts traffic between nodes. Containers keep running. \
             If the command is interrupted, run it again.

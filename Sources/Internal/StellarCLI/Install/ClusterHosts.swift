@@ -9,6 +9,8 @@ final class ClusterHosts {
     /// The nodes, starting with those that are up and have a public address.
     private(set) var nodes: [ClusterNode] = []
     private(set) var claims: [NetworkClaim] = []
+    /// The cluster's overlay. It is WireGuard if an interrupted switch has left nodes with both.
+    private(set) var overlay: String = ""
     /// Identifies the cluster, like ``HostDescription/cluster``.
     let cluster: String
     private let command: any Verb
@@ -35,6 +37,7 @@ final class ClusterHosts {
         func rank(_ node: ClusterNode) -> Int { node.nodeStatus != .alive ? 2 : node.publicAddresses.isEmpty ? 1 : 0 }
         nodes = members.sorted { (rank($0), $0.id) < (rank($1), $1.id) }
         claims = network.claims
+        overlay = claims.contains(where: { $0.overlay == "wireguard" }) ? "wireguard" : network.overlay
     }
 
     /// sctl may have reached a site that is cut off. If this machine knows a public node that the site has never heard of,

@@ -36,6 +36,15 @@ struct ClusterInit: Verb {
 
     @OptionGroup var options: InstallOptions
 
+    @Option(
+        help: ArgumentHelp(
+            "How nodes reach each other: 'wireguard' encrypts their traffic. 'routes' does not, and needs all nodes in "
+                + "one private subnet. (default: wireguard)",
+            valueName: "overlay"
+        )
+    )
+    var overlay: String?
+
     @Option(help: ArgumentHelp("Restore a cluster from the backups at this location.", valueName: "url"))
     var restore: String?
 
@@ -60,6 +69,9 @@ struct ClusterInit: Verb {
 
     func validate() throws {
         if restore == nil, at != nil || rehearsal { throw ValidationError("--at and --rehearsal need --restore URL") }
+        if let overlay, !["wireguard", "routes"].contains(overlay) {
+            throw ValidationError("--overlay: unknown value \(quoted(overlay)); use wireguard or routes")
+        }
     }
 
     func run() async throws {
@@ -80,7 +92,7 @@ struct ClusterInit: Verb {
             )
         }
         try SavedContext.check(name)
-        installer.configureFirstNode()
+        try installer.configureFirstNode(overlay: overlay)
         try installer.install()
         installer.setAddress(installer.facts.network.preferred)
         try installer.findPublicAddress()

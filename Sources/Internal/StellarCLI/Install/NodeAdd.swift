@@ -9,10 +9,10 @@ struct NodeAdd: Verb {
         abstract: "Install Stellar on a server over SSH, and add it to the cluster.",
         usage: "sctl [global options] node add [options] <[user@]host>",
         discussion: """
-            Nodes that all share a private network must reach each other on 9000/tcp, 7946/tcp and 7946/udp. \
-            Otherwise the whole cluster switches to WireGuard, which briefly interrupts traffic between nodes. The \
-            server then needs no inbound ports, but must reach one node on 9000/tcp and 7947/udp. If no public \
-            node is up, the nodes must reach the server on these ports instead.
+            The server uses the cluster's overlay. With WireGuard, which is the default, it needs no inbound ports, \
+            but must reach one node on 9000/tcp and 7947/udp. If no public node is up, the nodes may reach the server \
+            on these ports instead. With 'routes', all nodes must share a private subnet, and reach each other on \
+            9000/tcp, 7946/tcp and 7946/udp.
 
             The command lists each port that becomes public on the server. It asks first if a port has been private \
             so far.
@@ -50,6 +50,9 @@ struct NodeAdd: Verb {
             )
         }
         if installer.isRepaired { return report(installer.name, "repaired", "Repaired \(installer.name).".singleLine) }
+        if installer.isNew, installer.configuration["Overlay"] == nil {
+            console.note("Traffic between the nodes is not encrypted. To encrypt it: \(Remedy("cluster", "encrypt"))")
+        }
         let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
         let (outcome, text) =
             installer.isNew
@@ -84,7 +87,7 @@ private struct Enrollment {
     private let context: SavedContext
     private let hosts: ClusterHosts
     private(set) var installer: NodeInstaller
-    private(set) var overlay: String
+    let overlay: String
     private(set) var isReconnected = false
     private let hasMissedRotation: Bool
     /// The messages about ports that the user has seen.
@@ -109,9 +112,7 @@ private struct Enrollment {
                 status: .conflict
             )
         }
-        // An interrupted switch to WireGuard leaves nodes with both overlays.
-        let overlays = hosts.claims.map(\.overlay).filter { !$0.isEmpty }
-        overlay = overlays.contains("wireguard") ? "wireguard" : overlays.first ?? "routes"
+        overlay = hosts.overlay
         hosts.use(installer.host, for: installer.name)
     }
 
@@ -152,6 +153,7 @@ private struct Enrollment {
             entry = try configureNewNode()
             peer = entry?.name
             try await confirmPorts()
+            // This only finishes an interrupted switch.
             if overlay == "wireguard" { try await hosts.switchToWireGuard() }
             try await addJoinToken()
         } else {
@@ -175,7 +177,7 @@ private struct Enrollment {
             try await hosts.switchToWireGuard()
             if try await !comesUp(within: .seconds(10)) { try await reconnect() }
         }
-        if let peer { try await connectContainers(to: peer) }
+        if let peer { try await checkContainersReach(peer) }
         if installer.isNew { try await explainGroup() }
     }
 
@@ -363,17 +365,27 @@ private struct Enrollment {
         return false
     }
 
-    /// Chooses the overlay, the addresses and a peer.
+    /// Chooses the addresses and a peer.
     private mutating func configureNewNode() throws -> Peer {
         console.note("Checking the ports between \(installer.name) and the cluster".singleLine)
         let peer: Peer
-        if overlay != "wireguard", let direct = try findDirectPeer() {
+        var shared: IPv4Address?
+        if overlay == "wireguard" {
+            peer = try findTunnelPeer()
+            if !peer.isHidden { shared = installer.facts.network.privateAddress(inSubnetOf: [peer.address]) }
+            installer.setAddress(shared)
+        } else if let direct = try findDirectPeer() {
             peer = direct
         } else {
-            overlay = "wireguard"
-            peer = try findTunnelPeer()
-            let shared = peer.isHidden ? nil : installer.facts.network.privateAddress(inSubnetOf: [peer.address])
-            installer.setAddress(shared)
+            let ports: String = "\(installer.configuration.apiPort)/tcp, " + PortProbe.gossip.joined(separator: " and ")
+            throw Failure(
+                "\(installer.name) cannot join: the cluster's overlay is routes, so the server must share a private "
+                    + "subnet with the nodes, and reach them on \(ports)",
+                status: .unavailable,
+                notes: [
+                    "WireGuard works on any network. Run \(Remedy("cluster", "encrypt")), and then this command again."
+                ]
+            )
         }
         let settings = try peer.host.facts().configuration
         let peerName = overlay == "wireguard" ? settings.publicName : nil
@@ -388,8 +400,8 @@ private struct Enrollment {
         )
         let result = try inbound.run(from: peer.host, to: installer.host)
         if let problem = result.problem(from: peer.name, to: installer.name) {
-            // Closed ports are only unexpected on a public address.
-            let reason = installer.publicAddresses.isEmpty ? "." : ": \(problem)"
+            // Closed ports are only unexpected on a public address, or in the peer's own subnet.
+            let reason = installer.publicAddresses.isEmpty && shared == nil ? "." : ": \(problem)"
             let outcome = "Other nodes cannot open a tunnel to \(installer.name), so it joins as a hidden node"
             console.note((outcome + reason).singleLine)
             try installer.dropUnreachablePublicAddresses(witness: peer.host)
@@ -472,26 +484,20 @@ private struct Enrollment {
 
     // MARK: Checking the container network
 
-    /// Checks that containers reach the peer, and switches to WireGuard if direct routing does not work.
-    private mutating func connectContainers(to peer: String) async throws {
+    private func checkContainersReach(_ peer: String) async throws {
         guard try await !containersReach(peer) else { return }
-        let advice =
+        var notes: [String] = [
             "\(installer.name) has joined. To keep apps off it meanwhile: \(Remedy("node", "drain", installer.name))"
+        ]
         if overlay == "routes" {
-            // Many cloud networks drop packets from addresses that they did not assign.
-            console.note("This network cannot route container traffic directly")
-            overlay = "wireguard"
-            try await hosts.refresh()
-            do { try await hosts.switchToWireGuard() } catch var failure as Failure {
-                failure.notes.append(advice)
-                throw failure
-            }
-            guard try await !containersReach(peer) else { return }
+            notes.append(
+                "Many cloud networks drop directly routed traffic. To use WireGuard instead: \(Remedy("cluster", "encrypt"))"
+            )
         }
         throw Failure(
             "containers on \(installer.name) cannot reach containers on \(peer); see: \(Remedy("cluster", "health"))",
             status: .unavailable,
-            notes: [advice]
+            notes: notes
         )
     }
 

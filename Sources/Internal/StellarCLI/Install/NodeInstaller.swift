@@ -106,14 +106,29 @@ struct NodeInstaller {
     }
 
     /// Chooses the settings of a new cluster.
-    mutating func configureFirstNode() {
-        guard isNew else { return }
+    ///
+    /// - Parameter overlay: The value of `--overlay`.
+    mutating func configureFirstNode(overlay: String?) throws {
+        guard isNew else {
+            guard let overlay, overlay != configuration["Overlay"] else { return }
+            throw Failure(
+                "\(host.name) is already a node, and --overlay applies only to a new cluster",
+                status: .conflict,
+                notes: ["Leave it out. To switch a cluster to WireGuard: \(Remedy("cluster", "encrypt"))"]
+            )
+        }
         configuration.setMayCreateCluster(true)
         // Nodes join with tokens, so no join window is needed. They may be in other data centers.
         configuration["Admission"] = configuration["Admission"] ?? "approve"
         configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
-        // The other overlays need IPv4.
-        if facts.network.detected == nil { configuration["Overlay"] = "wireguard" }
+        // With this setting, a server that cannot use WireGuard fails instead of creating an unencrypted cluster.
+        configuration["Overlay"] = overlay ?? configuration["Overlay"] ?? "wireguard"
+        if configuration["Overlay"] == "routes", facts.network.detected == nil {
+            throw Failure(
+                "\(host.name) has no IPv4 address, which the overlay routes needs; use --overlay wireguard",
+                status: .conflict
+            )
+        }
     }
 
     var publicAddresses: [String] {

@@ -19,6 +19,8 @@ struct ClusterService: Sendable {
     /// The source of the volumes' health; nil reports only the nodes.
     var cache: LiveAppCache?
     var tunnels: NodeTunnels?
+    /// Whether the cluster uses the overlay `routes` although nobody chose that.
+    var isUnencryptedByDefault: Bool = false
     var orchestrator: OrchestratorContext?
     /// Additional methods that depend on the orchestrator.
     var others: [RPCMethodHandler] = []
@@ -77,10 +79,19 @@ struct ClusterService: Sendable {
                         }
                     }
                 }
+                if isUnencryptedByDefault, results.count > 1, request.detail != .host {
+                    response.warnings.append(Self.unencryptedWarning)
+                }
                 return response
             },
         ]
     }
+
+    private static let unencryptedWarning: String = """
+        Traffic between nodes is not encrypted, so others on their network can read requests and cookies. To encrypt \
+        it, run \(Remedy("cluster", "encrypt")), or install wireguard-tools and set "Overlay": "wireguard" on every node. \
+        To accept it, set "Overlay": "routes" on every node.
+        """
 
     private func message(_ node: NodeView, relay: String?) -> ClusterNode {
         var message = node.message(now: WallClock.now())

@@ -6,6 +6,8 @@ import StellarState
 package struct DaemonConfiguration: Sendable {
     let hostName: String
     let hostAddress: String
+    /// The overlay that is saved with the node's identity.
+    var savedOverlay: OverlayKind?
     /// The values that differ from their defaults, by key.
     private var values: [String: any Sendable] = [:]
 

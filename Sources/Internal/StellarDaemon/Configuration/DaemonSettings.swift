@@ -326,13 +326,15 @@ package struct DaemonSettings: Sendable {
             `sctl node add` sets it and removes it again.
             """
     )
-    let overlay = Setting(
+    let configuredOverlay: Setting<DaemonConfiguration.OverlayKind?> = Setting(
         "Overlay",
-        default: DaemonConfiguration.OverlayKind.routes,
+        default: nil,
+        describedAs: "the cluster's overlay",
         flag: .visible("overlay", value: "overlay"),
         help: """
-            How containers on different nodes reach each other: `routes` for hosts on the same link, or `wireguard`, \
-            which works on any network and encrypts the traffic. Use the same value on all nodes.
+            How nodes reach each other: `wireguard`, which works on any network and encrypts the traffic, or `routes`, \
+            which is unencrypted and needs hosts on the same link. A new cluster uses `wireguard`, unless its first \
+            host has no WireGuard. A node remembers the value, which must be the same on all nodes.
             """
     )
     let wireguardPort = Setting(

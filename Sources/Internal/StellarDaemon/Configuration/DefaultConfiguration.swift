@@ -29,6 +29,8 @@ package enum DefaultConfiguration {
         if let token = environmentVariable("STELLAR_JOIN") { configuration.joinToken = token }
         if let file { try ConfigurationFile.apply(try read(file), name: file, to: &configuration) }
         try configuration.apply(flags)
+        // The daemon reports a failure when it starts. Other commands may run without access to the data directory.
+        try? configuration.loadSavedOverlay()
         configuration.followRenumbering(to: AddressDetection.candidates())
         return configuration
     }

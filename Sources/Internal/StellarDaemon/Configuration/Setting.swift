@@ -183,4 +183,16 @@ extension SettingValue where Self: RawRepresentable<String> & CaseIterable {
     }
 }
 
+extension Optional: SettingValue where Wrapped: SettingValue {
+    static var kind: SettingKind { Wrapped.kind }
+    var settingJSON: JSONNode.Value {
+        guard case .some(let value) = self else { return .null }
+        return value.settingJSON
+    }
+
+    init(setting json: JSONNode, named name: String) throws(ConfigurationError) {
+        self = .some(try Wrapped(setting: json, named: name))
+    }
+}
+
 extension AdmissionPolicy: SettingValue {}

@@ -7,7 +7,19 @@ package enum HostDoctor {
     ///
     /// - Parameter configuration: The settings that the daemon has, or will have.
     package static func examine(for configuration: DaemonConfiguration) async -> [Finding] {
-        await HostExaminer(configuration: configuration).examine().findings
+        var examiner: HostExaminer = HostExaminer(configuration: configuration)
+        let isNew: Bool = geteuid() == 0 && access(configuration.identityPath, F_OK) != 0
+        guard isNew, configuration.chosenOverlay == nil, await examiner.daemon() == .notRunning else {
+            return await examiner.examine().findings
+        }
+        // A new node gets its overlay when it first starts.
+        let attempt: Examination.Attempt = await examiner.wireGuardAttempt()
+        guard let error = attempt.error else {
+            examiner.configuration.savedOverlay = .wireguard
+            return await examiner.examine().findings
+        }
+        let text: String = "this host can neither create nor join an encrypted cluster: \(error)"
+        return await examiner.examine().findings + [Finding.warning(text, attempt.remedy)]
     }
 
     /// Asks the daemon for its problems and the number of other live nodes. `peers` is nil if it does not respond.

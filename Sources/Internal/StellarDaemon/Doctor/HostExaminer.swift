@@ -73,7 +73,7 @@ struct HostExaminer: Sendable {
     private func attempts() async -> [Examination.Attempt] {
         let link = ["-n", "ip", "link", "add", "try0", "type"]
         let kernel = "boot a kernel that supports it, such as Debian's linux-image-amd64 or linux-image-arm64"
-        var commands = [
+        let commands = [
             // Two lower directories and no upper one, so nothing is written.
             ("overlayfs", ["-m", "mount", "-t", "overlay", "overlay", "-o", "lowerdir=/etc:/usr", "/tmp"], kernel),
             ("bridges", link + ["bridge"], kernel),
@@ -89,20 +89,25 @@ struct HostExaminer: Sendable {
                 "apt-get install nftables; if it is already installed, \(kernel)"
             ),
         ]
-        if configuration.overlay == .wireguard {
-            let script = """
-                command -v wg || { echo 'wg is not installed' >&2; exit 1; }
-                ip link add try0 type wireguard 2> /dev/null || command -v wireguard-go ||
-                    { echo 'the kernel has no WireGuard module and wireguard-go is not installed' >&2; exit 1; }
-                """
-            let install = "apt-get install wireguard-tools, and also wireguard-go if the kernel has no WireGuard module"
-            commands.append(("WireGuard", ["-n", "sh", "-c", script], install))
-        }
         var attempts: [Examination.Attempt] = []
         for (what, arguments, remedy) in commands {
             attempts.append(.init(what: what, error: await error(of: arguments), remedy: remedy))
         }
+        if configuration.overlay == .wireguard { attempts.append(await wireGuardAttempt()) }
         return attempts
+    }
+
+    func wireGuardAttempt() async -> Examination.Attempt {
+        let script: String = """
+            command -v wg || { echo 'wg is not installed' >&2; exit 1; }
+            ip link add try0 type wireguard 2> /dev/null || command -v wireguard-go ||
+                { echo 'the kernel has no WireGuard module and wireguard-go is not installed' >&2; exit 1; }
+            """
+        return Examination.Attempt(
+            what: "WireGuard",
+            error: await error(of: ["-n", "sh", "-c", script]),
+            remedy: "apt-get install wireguard-tools, and also wireguard-go if the kernel has no WireGuard module"
+        )
     }
 
     /// Runs a command with unshare(1). Returns nil on success, or else the first line of its error output.

@@ -37,12 +37,26 @@ enum AccessArea {
                 status: .badConfiguration
             )
         }
-        guard isFirst(configuration), configuration.joinToken.isEmpty else {
-            return try await entry(configuration, peers, logger).run()
-        }
+        var entry: ClusterJoiner = try Self.entry(configuration, peers, logger)
+        let obstacle: String? = try await wireGuardObstacle(configuration)
+        entry.supportsWireGuard = obstacle == nil
+        guard isFirst(configuration), configuration.joinToken.isEmpty else { return try await entry.run() }
         // The first node may have lost its disk while the cluster kept running.
-        let entry = try entry(configuration, peers, logger)
-        return await entry.isCluster() ? try await entry.run() : try found(configuration, logger)
+        if await entry.isCluster() { return try await entry.run() }
+        return try found(configuration, wireGuardObstacle: obstacle, logger)
+    }
+
+    /// Why a new node cannot use WireGuard; nil if it can.
+    ///
+    /// - Throws: ``StartError`` if its configuration asks for WireGuard in vain.
+    private static func wireGuardObstacle(_ configuration: DaemonConfiguration) async throws -> String? {
+        guard configuration.configuredOverlay != .routes else { return "Overlay is routes" }
+        guard let obstacle = try await Overlay(bridge: configuration.bridge).wireGuardObstacle() else { return nil }
+        guard configuration.configuredOverlay == .wireguard else { return obstacle }
+        throw StartError(
+            "this host cannot use WireGuard: \(obstacle). A new cluster can instead run unencrypted, with --overlay routes",
+            status: .badConfiguration
+        )
     }
 
     /// Whether this node creates the cluster, because it has no peers or is the first in the list. This lets all nodes
@@ -62,7 +76,11 @@ enum AccessArea {
         return [configuration.advertiseAddress, configuration.clusterAddress].contains { HostPort($0) == peer }
     }
 
-    private static func found(_ configuration: DaemonConfiguration, _ logger: Logger) throws -> NodeIdentity {
+    private static func found(
+        _ configuration: DaemonConfiguration,
+        wireGuardObstacle obstacle: String?,
+        _ logger: Logger
+    ) throws -> NodeIdentity {
         guard configuration.mayCreateCluster else {
             throw StartError(
                 "\(configuration.dataDirectory) lacks this node's keys. If its disk is not mounted, mount it. To create "
@@ -73,7 +91,18 @@ enum AccessArea {
         var random = SystemRandomNumberGenerator()
         // Save the identity last, so that its presence means that the other files exist too.
         if !file.exists { try file.save(Keyring(GossipKey(using: &random))) }
-        var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
+        let overlay: DaemonConfiguration.OverlayKind? = obstacle == nil ? .wireguard : configuration.configuredOverlay
+        if overlay == nil, let obstacle {
+            logger.warning(
+                "this host cannot use WireGuard, so the new cluster does not encrypt traffic between nodes",
+                metadata: ["reason": "\(obstacle)"]
+            )
+        }
+        var identity: NodeIdentity = try NodeIdentity.found(
+            node: configuration.nodeID,
+            overlay: overlay?.rawValue,
+            in: configuration.identityPath
+        )
         identity.isFounder = true
         logger.notice(
             "created a cluster; add nodes with --peer, and approve waiting nodes with: \(Remedy("cluster", "admit"))",
@@ -108,14 +137,14 @@ enum AccessArea {
             keyringFile: KeyringFile(path: configuration.keyringPath),
             logger: logger
         )
-        joiner.usesWireGuard = configuration.overlay == .wireguard
+        joiner.overlay = configuration.configuredOverlay?.rawValue
         joiner.advertisesNAT = configuration.externalAddress(given: AddressDetection.candidates()) != nil
         return joiner
     }
 }
 
 extension AccessParts {
-    init(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
+    init(_ context: DaemonContext, _ cluster: ClusterOperations, events: EventLog) {
         let identity = context.identity
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
@@ -132,7 +161,7 @@ extension AccessParts {
                 identity: identity,
                 records: records,
                 mode: context.configuration.admission,
-                usesWireGuard: context.configuration.overlay == .wireguard,
+                overlay: context.configuration.chosenOverlay?.rawValue,
                 keys: { await cluster.keyring.keys },
                 members: { await cluster.gossip.members() },
                 isNear: { caller in
@@ -141,7 +170,6 @@ extension AccessParts {
                     let stored = nodes.compactMap { cluster.store.addresses(of: $0.name) }.flatMap(\.apiAddresses)
                     return NearbyHosts.contain(caller, of: own, excluding: bridge, nodes: nodes.map(\.address) + stored)
                 },
-                previewPorts: { try $0.preview(among: cluster.store.portNodes(await cluster.nodes()), cache: cache) },
                 events: events,
                 clock: context.clock,
                 logger: context.logger("access")
@@ -165,8 +193,8 @@ struct AccessControl: Sendable {
     let authorizer: ClusterAuthorizer
     let permissions: Permissions
 
-    init(_ context: DaemonContext, _ cluster: ClusterOperations, cache: LiveAppCache, events: EventLog) {
-        let access = AccessParts(context, cluster, cache: cache, events: events)
+    init(_ context: DaemonContext, _ cluster: ClusterOperations, events: EventLog) {
+        let access = AccessParts(context, cluster, events: events)
         let authorizer = ClusterAuthorizer(
             cluster: context.identity.own.cluster,
             isRevoked: { access.credentials.refuses($0, $1) },

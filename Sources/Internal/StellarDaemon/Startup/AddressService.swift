@@ -16,7 +16,7 @@ struct AddressService: ServiceLifecycle.Service {
     /// Writes the node's first record.
     init(_ context: DaemonContext, cluster: ClusterOperations) async {
         let mayBeHidden = context.configuration.overlay == .wireguard
-        let isFirst = context.configuration.peers.isEmpty && !cluster.store.hasJoined
+        let isFirst = (context.identity.isFounder || context.configuration.peers.isEmpty) && !cluster.store.hasJoined
         let keeper = AddressKeeper(
             policy: context.configuration.addressPolicy(given: AddressDetection.candidates()),
             cluster: cluster,

@@ -34,7 +34,7 @@ package struct Daemon: Sendable {
         self.logger = logger
     }
 
-    /// Loads or updates the AppArmor profile for containers. ``run(reload:)`` loads it only if it is missing.
+    /// Loads or updates the AppArmor profile for containers. Under systemd, ``run(reload:)`` cannot replace it.
     package static func loadAppArmorProfile() async throws {
         try await AppArmorProfile.load()
     }
@@ -80,7 +80,7 @@ package struct Daemon: Sendable {
         // This may wait for an operator. A signal exits immediately here, which is safe because nothing has changed
         // yet.
         let identity = try await AccessArea.identity(configuration, logger: configuration.logger("access"))
-        let context = DaemonContext(configuration, identity: identity)
+        let context = DaemonContext(try configuration.settlingOverlay(of: identity), identity: identity)
         // From here on, a signal triggers a graceful shutdown, even during startup.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         let restarts: Bool

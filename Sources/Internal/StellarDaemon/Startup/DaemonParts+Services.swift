@@ -57,6 +57,7 @@ extension DaemonParts {
                 health: health,
                 cache: runtime.reconciler.cache,
                 tunnels: tunnels,
+                isUnencryptedByDefault: context.configuration.chosenOverlay == nil,
                 orchestrator: apps.context,
                 others: NodeMaintenanceMethods(
                     apps: apps,

@@ -58,7 +58,7 @@ struct DaemonParts: Sendable {
             operations: operations,
             traffic: traffic,
             storeClients: storeClients,
-            control: AccessControl(context, operations, cache: traffic.cache, events: runtime.reconciler.events),
+            control: AccessControl(context, operations, events: runtime.reconciler.events),
             monitor: monitor(context, agent: runtime.reconciler, traffic: traffic),
             bearerTokens: BearerTokens(store: disk.store, identity: context.identity, clock: context.clock)
         )
@@ -140,6 +140,12 @@ struct DaemonParts: Sendable {
             allocator: disk.addresses,
             network: network.network,
             nameserver: network.nameserver,
+            visitors: ProxyVisitors(
+                process: context.configuration.caddyProcess,
+                httpPort: context.configuration.proxyHTTPPort,
+                httpsPort: context.configuration.proxyHTTPSPort,
+                store: disk.store
+            ),
             clock: context.clock,
             logger: context.logger("network")
         )

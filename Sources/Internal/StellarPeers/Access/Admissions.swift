@@ -50,13 +50,12 @@ package final class Admissions: Sendable {
     private let identity: NodeIdentity
     private let records: AccessRecords
     private let mode: AdmissionPolicy
-    private let usesWireGuard: Bool
+    /// The name of the cluster's overlay; nil if it uses `routes` although nobody chose that.
+    private let overlay: String?
     private let keys: @Sendable () async -> [GossipKey]
     private let members: @Sendable () async -> [ClusterMember]
     /// Whether a caller is eligible for the admission window (``NearbyHosts``).
     private let isNear: @Sendable (Caller) async -> Bool
-    /// Describes the ports that a new node would make public.
-    private let previewPorts: @Sendable (NetworkNodeChange) async throws -> NetworkPortPreview
     private let events: EventLog?
     private let clock: HostClock
     private let logger: Logger
@@ -68,18 +67,16 @@ package final class Admissions: Sendable {
         identity: NodeIdentity,
         records: AccessRecords,
         mode: AdmissionPolicy,
-        usesWireGuard: Bool,
+        overlay: String?,
         keys: @escaping @Sendable () async -> [GossipKey],
         members: @escaping @Sendable () async -> [ClusterMember],
         isNear: @escaping @Sendable (Caller) async -> Bool,
-        previewPorts: @escaping @Sendable (NetworkNodeChange) async throws -> NetworkPortPreview,
         events: EventLog? = nil,
         clock: HostClock = .system,
         logger: Logger
     ) {
         self.clock = clock
-        self.previewPorts = previewPorts
-        self.usesWireGuard = usesWireGuard
+        self.overlay = overlay
         (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
         (self.keys, self.members, self.isNear, self.logger) = (keys, members, isNear, logger)
     }
@@ -93,6 +90,7 @@ package final class Admissions: Sendable {
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
         try await check(hello.name)
         let nodes = records.store.machines + [identity.own.name]
+        let usesWireGuard: Bool = overlay == "wireguard"
         if let refusal = JoinCheck.refusal(of: hello, from: address, usesWireGuard: usesWireGuard, nodes: nodes) {
             throw StellarError(.invalidArgument, refusal)
         }
@@ -128,6 +126,7 @@ package final class Admissions: Sendable {
                 $0.admission.authorityKey = authority.key
                 $0.admission.gossipKeys = gossipKeys
                 if let peer { $0.admission.peer = peer }
+                $0.admission.overlay = overlay ?? ""
             }
         )
     }
@@ -208,28 +207,18 @@ package final class Admissions: Sendable {
                 "this cluster requires a join token; create one with: \(Remedy("cluster", "token"))"
             )
         }
-        if try await windowAdmits(hello, from: caller) { return "admission window" }
+        if await windowAdmits(hello, from: caller) { return "admission window" }
         try await wait()
         return "approved by an operator or a new admission window"
     }
 
     /// Whether the admission window admits a host. It never admits a known name, because the host would take over that node.
-    private func windowAdmits(_ hello: AccessJoinRequest.Hello, from caller: Caller) async throws -> Bool {
+    private func windowAdmits(_ hello: AccessJoinRequest.Hello, from caller: Caller) async -> Bool {
         let windows = NearbyHosts.usesPrivateAddresses(caller) ? AccessRecords.Window.allCases : [.manual]
         guard mode == .window, records.windowEnd(of: windows, now: WallClock.now()) != nil, await isNear(caller) else {
             return false
         }
-        guard await state(hello.name) == nil, !records.knows(node: hello.name, in: identity.own.cluster) else {
-            return false
-        }
-        // An operator who opens a window is told which ports may become public. The initial window tells nobody.
-        guard records.windowEnd(of: [.manual], now: WallClock.now()) == nil else { return true }
-        var change = NetworkNodeChange()
-        change.node = hello.name
-        change.isNew = true
-        // A host that advertises the address of a NAT sends none of its own.
-        change.isPublic = hello.addresses.isEmpty || hello.addresses.contains(where: AddressPolicy.isPublicIPv4)
-        return try await previewPorts(change).exposedServices.isEmpty
+        return await state(hello.name) == nil && !records.knows(node: hello.name, in: identity.own.cluster)
     }
 
     /// A warning for the log and `cluster health`; nil unless this node admits hosts without approval.
@@ -307,7 +296,7 @@ package final class Admissions: Sendable {
         let end = clock.now + Self.waitLimit
         while clock.now < end, !Task.isCancelled {
             if waiting.withLock({ $0[id]?.isAdmitted == true }) { return }
-            if try await windowAdmits(hello, from: caller) { return }
+            if await windowAdmits(hello, from: caller) { return }
             change.set(clock.now + Self.windowPeriod)
             await change.wait()
         }

@@ -24,7 +24,10 @@ package struct ClusterJoiner: Sendable {
     /// The peers' API addresses, as `host:port`.
     package var addresses: [String]
     package var token: JoinToken?
-    package var usesWireGuard = false
+    /// The name of the overlay in this node's configuration; nil to follow the cluster.
+    package var overlay: String?
+    /// Whether this host has what WireGuard needs.
+    package var supportsWireGuard: Bool = false
     /// Whether this node advertises the address of a NAT that forwards its ports.
     package var advertisesNAT = false
     /// The directory in which to save the node's identity.
@@ -128,6 +131,7 @@ package struct ClusterJoiner: Sendable {
             key: privateKey,
             CertificateAuthority(certificate: admission.authorityCertificate, key: admission.authorityKey),
             admittedBy: admission.hasPeer ? admission.peer : nil,
+            overlay: overlay ?? admission.overlay.nonEmpty,
             in: directory
         )
         logger.notice("admitted to the cluster", metadata: ["cluster": "\(identity.own.cluster)"])
@@ -147,7 +151,8 @@ package struct ClusterJoiner: Sendable {
                     ($0.hello.name, $0.hello.publicKey) = (node, Data(publicKey))
                     $0.hello.commitment = Data(AdmissionCode.commitment(to: nonce))
                     if let token { $0.hello.token = token.text }
-                    $0.hello.usesWireguard = usesWireGuard
+                    $0.hello.usesWireguard = overlay == "wireguard"
+                    $0.hello.acceptsWireguard = overlay == nil && supportsWireGuard
                     if !advertisesNAT { $0.hello.addresses = AddressDetection.candidates().map(\.address.description) }
                 }
             )

@@ -15,13 +15,16 @@ package enum JoinCheck {
         usesWireGuard: Bool,
         nodes: [String]
     ) -> String? {
-        guard hello.usesWireguard == usesWireGuard else {
-            return usesWireGuard
-                ? "the cluster uses WireGuard; set \"Overlay\": \"wireguard\" in this node's configuration file, "
-                    + "or start it with --overlay wireguard"
-                : "the cluster does not use WireGuard; start this node without --overlay wireguard "
-                    + "(\"Overlay\" in its configuration file), "
-                    + "or switch the cluster first with: \(Remedy("cluster", "encrypt"))"
+        if usesWireGuard, !hello.usesWireguard, !hello.acceptsWireguard {
+            return """
+                the cluster uses WireGuard; install wireguard-tools on this node, and wireguard-go if its kernel has no \
+                WireGuard. Then set "Overlay": "wireguard" in its configuration file, or start it with --overlay wireguard
+                """
+        }
+        if !usesWireGuard, hello.usesWireguard {
+            return "the cluster does not use WireGuard; start this node without --overlay wireguard "
+                + "(\"Overlay\" in its configuration file), "
+                + "or switch the cluster first with: \(Remedy("cluster", "encrypt"))"
         }
         if !usesWireGuard, IPv4Address(source) != nil, !hello.addresses.isEmpty, !hello.addresses.contains(source) {
             return """

@@ -188,13 +188,13 @@ package struct NodeIdentity: Sendable {
     }
 
     /// Creates the CA of a new cluster, and this node's certificate.
-    package static func found(node: String, in directory: String) throws -> NodeIdentity {
+    package static func found(node: String, overlay: String? = nil, in directory: String) throws -> NodeIdentity {
         var random = RandomSource.system
         let cluster = Base32.text(random.bytes(6))
         let (authority, key) = (try CertificateAuthority.make(cluster: cluster), try KeyPair())
         let own = AccessIdentity(cluster: cluster, role: .node, name: node)
         let certificate = try authority.issue(own, publicKey: key.publicKey, expiry: CertificateClock().now.expiry)
-        return try save(certificate: certificate, key: key.pem, authority, in: directory)
+        return try save(certificate: certificate, key: key.pem, authority, overlay: overlay, in: directory)
     }
 
     /// Writes all identity files atomically.
@@ -203,6 +203,7 @@ package struct NodeIdentity: Sendable {
         key: String,
         _ authority: CertificateAuthority,
         admittedBy peer: AccessCredential? = nil,
+        overlay: String? = nil,
         in directory: String
     ) throws -> NodeIdentity {
         let new = "\(directory).new"
@@ -212,6 +213,7 @@ package struct NodeIdentity: Sendable {
         try write(key, to: NodeCertificate.keyFile, in: new)
         try write(authority.file, to: NodeCertificate.authorityFile, in: new)
         if let peer { try write(peer.jsonString(), to: peerFile, in: new) }
+        if let overlay { try write(overlay, to: overlayFile, in: new) }
         guard rename(new, directory) == 0 else { throw Disk.failure("make", directory) }
         guard let identity = try NodeIdentity(in: directory) else { throw Disk.failure("read", directory) }
         return identity
@@ -225,6 +227,17 @@ package struct NodeIdentity: Sendable {
     }
 
     package func forgetAdmittingPeer() { unlink("\(directory)/\(Self.peerFile)") }
+
+    /// The overlay is saved with the identity, so that a node never belongs to a cluster without knowing its overlay.
+    private static let overlayFile: String = "overlay"
+
+    /// The name of the cluster's overlay; nil if the cluster uses `routes` although nobody chose that.
+    package static func overlay(in directory: String) throws -> String? {
+        guard access("\(directory)/\(overlayFile)", F_OK) == 0 else { return nil }
+        return try read(overlayFile, in: directory).filter { !$0.isWhitespace }
+    }
+
+    package func saveOverlay(_ name: String) throws { try Self.write(name, to: Self.overlayFile, in: directory) }
 
     private var files: NodeCertificate { NodeCertificate(owner: own, directory: directory) }
 
