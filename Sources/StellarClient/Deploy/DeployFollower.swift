@@ -9,6 +9,8 @@ struct DeployFollower<Time: Clock<Duration>> {
     let client: ClusterClient
     let app: String
     let clock: Time
+    /// Whether the deploy may add a password or another restriction. Only the node that runs it checks that all proxies have it.
+    var mayRestrictAccess: Bool = false
     /// The pause between two queries.
     private let period = Duration.seconds(1)
     /// How long the outcome may stay unknown before the connection's error is thrown. A daemon restarts within this time.
@@ -94,6 +96,12 @@ struct DeployFollower<Time: Clock<Duration>> {
         let lacksService = Set(reachable.map(\.id.service)) != Set(status.replicas.map(\.id.service))
         guard entry.failure == nil, !lacksService, reachable.allSatisfy({ $0.isReady || $0.state == .stopped }) else {
             return nil
+        }
+        guard !mayRestrictAccess else {
+            throw failure(
+                .waitingForNode,
+                "is deployed, but a node may lack its new restrictions. To check that, deploy again"
+            )
         }
         result.warnings = [
             "the deploy's warnings and URL checks were lost with the connection (see: \(Remedy("why", app)))"

@@ -29,6 +29,7 @@ public struct Deployment: Sendable {
     private var storedSeeds: [ApplicationStoredSeed] = []
     /// The cluster's response, if it has checked the request during the preparation.
     private var checked: ApplicationPlanResponse?
+    private var mayRestrictAccess: Bool = false
     /// The volumes whose data comes from Docker, and whether it has arrived; nil for any other deploy.
     private var dockerImport: (volumes: Set<VolumeID>, isFinished: Bool)?
 
@@ -139,6 +140,7 @@ public struct Deployment: Sendable {
         try checkVersion(of: current)
         if let deployed, project?.document.composeName != nil { spec.app.keepHostMounts(of: deployed) }
         selection.apply(to: &spec, over: deployed)
+        mayRestrictAccess = deployed.map(spec.app.changesProtectedEndpoints) ?? false
         let commit = try await compareProject(with: current)
         if let deployed, !options.isOriginalCreate { try await findRemovals(since: deployed) }
         if let deployed { try await keepCopiedImages(of: deployed) }
@@ -539,8 +541,13 @@ public struct Deployment: Sendable {
         let request = deployment.request
         var result =
             if client.connection.canMove {
-                try await DeployFollower(client: client, app: name, clock: ContinuousClock())
-                    .run(request, progress: progress)
+                try await DeployFollower(
+                    client: client,
+                    app: name,
+                    clock: ContinuousClock(),
+                    mayRestrictAccess: mayRestrictAccess
+                )
+                .run(request, progress: progress)
             } else {
                 try await client.follow(progress) { try await $0.application.create(request, $1) }
             }

@@ -22,6 +22,7 @@ struct DeployFollowerTests {
         var isWaiting = false
         var replica = "running"
         var node = "alive"
+        var addsPassword = false
 
         var versions: [ApplicationVersion] {
             history.enumerated().reversed().map { index, id in
@@ -53,6 +54,7 @@ struct DeployFollowerTests {
 
     @Test(arguments: [
         Ending(outcome: "version 2"),
+        Ending(outcome: "waiting_for_node", addsPassword: true),
         Ending(outcome: "rolled_back", current: 1, failure: .rolledBack),
         Ending(outcome: "stopped", failure: .stopped, node: "dead"),
         Ending(outcome: "waiting_for_node", isWaiting: true, node: "dead"),
@@ -86,7 +88,12 @@ struct DeployFollowerTests {
             let outcome: String
             do {
                 let result = try await ClusterClient.withClient(to: .address(address)) { client in
-                    let follower = DeployFollower(client: client, app: "shop", clock: SkippingClock())
+                    let follower = DeployFollower(
+                        client: client,
+                        app: "shop",
+                        clock: SkippingClock(),
+                        mayRestrictAccess: ending.addsPassword
+                    )
                     return try await follower.run(ApplicationCreateRequest()) { _ in }
                 }
                 outcome = "version \(result.version)"
