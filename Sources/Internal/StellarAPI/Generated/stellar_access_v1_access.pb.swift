@@ -236,12 +236,16 @@ public nonisolated struct AccessJoinRequest: Sendable {
     /// A join token; empty if the host has none.
     public var token: String = String()
 
-    /// Whether the host's overlay is WireGuard. This must match the cluster.
+    /// Whether the host's configuration asks for WireGuard. A cluster with another overlay refuses the host.
     public var usesWireguard: Bool = false
 
     /// The IPv4 addresses of the host's interfaces; empty if it advertises the address of a NAT. A cluster without
     /// WireGuard refuses a request that comes from another address.
     public var addresses: [String] = []
+
+    /// Whether the host has no overlay configured, and would use WireGuard if the cluster does. A WireGuard cluster
+    /// needs this or uses_wireguard.
+    public var acceptsWireguard: Bool = false
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -328,6 +332,9 @@ public nonisolated struct AccessJoinResponse: Sendable {
     public var hasPeer: Bool {self._peer != nil}
     /// Clears the value of `peer`. Subsequent reads from it will return its default value.
     public mutating func clearPeer() {self._peer = nil}
+
+    /// The cluster's overlay: routes or wireguard. Empty if the cluster uses routes although nobody chose that.
+    public var overlay: String = String()
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1152,7 +1159,7 @@ nonisolated extension AccessJoinRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = AccessJoinRequest.protoMessageName + ".Hello"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}public_key\0\u{1}commitment\0\u{1}token\0\u{3}uses_wireguard\0\u{1}addresses\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}public_key\0\u{1}commitment\0\u{1}token\0\u{3}uses_wireguard\0\u{1}addresses\0\u{3}accepts_wireguard\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1166,6 +1173,7 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
       case 4: try { try decoder.decodeSingularStringField(value: &self.token) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.usesWireguard) }()
       case 6: try { try decoder.decodeRepeatedStringField(value: &self.addresses) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.acceptsWireguard) }()
       default: break
       }
     }
@@ -1190,6 +1198,9 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
     if !self.addresses.isEmpty {
       try visitor.visitRepeatedStringField(value: self.addresses, fieldNumber: 6)
     }
+    if self.acceptsWireguard != false {
+      try visitor.visitSingularBoolField(value: self.acceptsWireguard, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1200,6 +1211,7 @@ nonisolated extension AccessJoinRequest.Hello: SwiftProtobuf.Message, SwiftProto
     if lhs.token != rhs.token {return false}
     if lhs.usesWireguard != rhs.usesWireguard {return false}
     if lhs.addresses != rhs.addresses {return false}
+    if lhs.acceptsWireguard != rhs.acceptsWireguard {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1281,7 +1293,7 @@ nonisolated extension AccessJoinResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = AccessJoinResponse.protoMessageName + ".Admission"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{3}authority_certificate\0\u{3}authority_key\0\u{3}gossip_keys\0\u{1}peer\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}certificate\0\u{3}authority_certificate\0\u{3}authority_key\0\u{3}gossip_keys\0\u{1}peer\0\u{1}overlay\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1294,6 +1306,7 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
       case 3: try { try decoder.decodeSingularStringField(value: &self.authorityKey) }()
       case 4: try { try decoder.decodeRepeatedBytesField(value: &self.gossipKeys) }()
       case 5: try { try decoder.decodeSingularMessageField(value: &self._peer) }()
+      case 6: try { try decoder.decodeSingularStringField(value: &self.overlay) }()
       default: break
       }
     }
@@ -1319,6 +1332,9 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
     try { if let v = self._peer {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
     } }()
+    if !self.overlay.isEmpty {
+      try visitor.visitSingularStringField(value: self.overlay, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1328,6 +1344,7 @@ nonisolated extension AccessJoinResponse.Admission: SwiftProtobuf.Message, Swift
     if lhs.authorityKey != rhs.authorityKey {return false}
     if lhs.gossipKeys != rhs.gossipKeys {return false}
     if lhs._peer != rhs._peer {return false}
+    if lhs.overlay != rhs.overlay {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

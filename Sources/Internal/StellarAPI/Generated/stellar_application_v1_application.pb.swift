@@ -592,6 +592,9 @@ public nonisolated struct ApplicationHistoryRequest: Sendable {
   /// The name of the app.
   public var name: String = String()
 
+  /// As in PlanRequest, for each Version.diff. It has no effect for the view role.
+  public var showValues: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -878,6 +881,10 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   /// Clears the value of `rollback`. Subsequent reads from it will return its default value.
   public mutating func clearRollback() {self._rollback = nil}
 
+  /// Returns the values that can be secret, such as variables, commands and labels, instead of `(secret)`. The values of
+  /// the app's secrets are never returned.
+  public var showValues: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -949,6 +956,9 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   /// The services whose replicas would first get separate copies of their data, although the app does not ask for that.
   /// The command itself is refused without allow_split_data. An image's volumes are known only once a node has pulled it.
   public var splitData: [ApplicationSplitData] = []
+
+  /// The ports that a deploy would newly publish on nodes whose own firewall drops them. A published port bypasses that.
+  public var firewalledPorts: [ApplicationPortChange] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1879,7 +1889,7 @@ nonisolated extension ApplicationDeployFailure: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension ApplicationHistoryRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HistoryRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}show_values\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1888,6 +1898,7 @@ nonisolated extension ApplicationHistoryRequest: SwiftProtobuf.Message, SwiftPro
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.showValues) }()
       default: break
       }
     }
@@ -1897,11 +1908,15 @@ nonisolated extension ApplicationHistoryRequest: SwiftProtobuf.Message, SwiftPro
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
+    if self.showValues != false {
+      try visitor.visitSingularBoolField(value: self.showValues, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationHistoryRequest, rhs: ApplicationHistoryRequest) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.showValues != rhs.showValues {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2327,7 +2342,7 @@ nonisolated extension ApplicationStartRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0\u{3}show_values\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2341,6 +2356,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       case 4: try { try decoder.decodeSingularBoolField(value: &self.beforeImport) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.emptySecrets) }()
       case 6: try { try decoder.decodeSingularMessageField(value: &self._rollback) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.showValues) }()
       default: break
       }
     }
@@ -2369,6 +2385,9 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     try { if let v = self._rollback {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
     } }()
+    if self.showValues != false {
+      try visitor.visitSingularBoolField(value: self.showValues, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2379,6 +2398,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     if lhs.beforeImport != rhs.beforeImport {return false}
     if lhs.emptySecrets != rhs.emptySecrets {return false}
     if lhs._rollback != rhs._rollback {return false}
+    if lhs.showValues != rhs.showValues {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2431,7 +2451,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0\u{3}split_data\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0\u{1}warnings\0\u{3}new_privileges\0\u{1}unchanged\0\u{3}migration_risk\0\u{3}public_ports\0\u{3}closed_ports\0\u{3}split_data\0\u{3}firewalled_ports\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2449,6 +2469,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       case 8: try { try decoder.decodeRepeatedMessageField(value: &self.publicPorts) }()
       case 9: try { try decoder.decodeRepeatedMessageField(value: &self.closedPorts) }()
       case 10: try { try decoder.decodeRepeatedMessageField(value: &self.splitData) }()
+      case 11: try { try decoder.decodeRepeatedMessageField(value: &self.firewalledPorts) }()
       default: break
       }
     }
@@ -2485,6 +2506,9 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if !self.splitData.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.splitData, fieldNumber: 10)
     }
+    if !self.firewalledPorts.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.firewalledPorts, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2499,6 +2523,7 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if lhs.publicPorts != rhs.publicPorts {return false}
     if lhs.closedPorts != rhs.closedPorts {return false}
     if lhs.splitData != rhs.splitData {return false}
+    if lhs.firewalledPorts != rhs.firewalledPorts {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -246,6 +246,12 @@ public nonisolated struct BackupEvent: @unchecked Sendable {
     set {_uniqueStorage()._awaitedSites = newValue}
   }
 
+  /// Confirms the URL in RestoreRequest.source, before anything is read.
+  public var source: String {
+    get {_storage._source}
+    set {_uniqueStorage()._source = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -409,9 +415,21 @@ public nonisolated struct BackupRestoreRequest: Sendable {
   /// Restores a volume with the release and secrets of its time, instead of running the current release's steps again.
   public var withCode: Bool = false
 
+  /// The location to read instead of the cluster's own. Nothing is written to it.
+  public var source: BackupStorage {
+    get {_source ?? BackupStorage()}
+    set {_source = newValue}
+  }
+  /// Returns true if `source` has been explicitly set.
+  public var hasSource: Bool {self._source != nil}
+  /// Clears the value of `source`. Subsequent reads from it will return its default value.
+  public mutating func clearSource() {self._source = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _source: BackupStorage? = nil
 }
 
 /// What a restore will do.
@@ -757,7 +775,7 @@ nonisolated extension BackupRunRequest: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Event"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{3}not_running\0\u{3}exposed_services\0\u{1}plan\0\u{3}undo_backup\0\u{3}awaited_sites\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}bytes\0\u{1}total\0\u{1}warning\0\u{1}backup\0\u{3}needs_restart\0\u{3}not_running\0\u{3}exposed_services\0\u{1}plan\0\u{3}undo_backup\0\u{3}awaited_sites\0\u{1}source\0")
 
   fileprivate class _StorageClass {
     var _step: String = String()
@@ -771,6 +789,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
     var _plan: BackupRestoreSummary? = nil
     var _undoBackup: String = String()
     var _awaitedSites: [String] = []
+    var _source: String = String()
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -792,6 +811,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       _plan = source._plan
       _undoBackup = source._undoBackup
       _awaitedSites = source._awaitedSites
+      _source = source._source
     }
   }
 
@@ -821,6 +841,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         case 9: try { try decoder.decodeSingularMessageField(value: &_storage._plan) }()
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._undoBackup) }()
         case 11: try { try decoder.decodeRepeatedStringField(value: &_storage._awaitedSites) }()
+        case 12: try { try decoder.decodeSingularStringField(value: &_storage._source) }()
         default: break
         }
       }
@@ -866,6 +887,9 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
       if !_storage._awaitedSites.isEmpty {
         try visitor.visitRepeatedStringField(value: _storage._awaitedSites, fieldNumber: 11)
       }
+      if !_storage._source.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._source, fieldNumber: 12)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -886,6 +910,7 @@ nonisolated extension BackupEvent: SwiftProtobuf.Message, SwiftProtobuf._Message
         if _storage._plan != rhs_storage._plan {return false}
         if _storage._undoBackup != rhs_storage._undoBackup {return false}
         if _storage._awaitedSites != rhs_storage._awaitedSites {return false}
+        if _storage._source != rhs_storage._source {return false}
         return true
       }
       if !storagesAreEqual {return false}
@@ -1085,7 +1110,7 @@ nonisolated extension BackupListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0\u{3}no_backup\0\u{1}images\0\u{3}with_code\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}at\0\u{3}new_name\0\u{1}undo\0\u{3}discard_current\0\u{3}before_deploy\0\u{3}no_backup\0\u{1}images\0\u{3}with_code\0\u{1}source\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1102,12 +1127,17 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
       case 7: try { try decoder.decodeSingularBoolField(value: &self.noBackup) }()
       case 8: try { try decoder.decodeSingularBoolField(value: &self.images) }()
       case 9: try { try decoder.decodeSingularBoolField(value: &self.withCode) }()
+      case 10: try { try decoder.decodeSingularMessageField(value: &self._source) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
@@ -1135,6 +1165,9 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if self.withCode != false {
       try visitor.visitSingularBoolField(value: self.withCode, fieldNumber: 9)
     }
+    try { if let v = self._source {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 10)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1148,6 +1181,7 @@ nonisolated extension BackupRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.noBackup != rhs.noBackup {return false}
     if lhs.images != rhs.images {return false}
     if lhs.withCode != rhs.withCode {return false}
+    if lhs._source != rhs._source {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

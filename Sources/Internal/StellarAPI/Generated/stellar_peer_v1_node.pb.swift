@@ -296,6 +296,9 @@ public nonisolated struct PeerNodeTakenPortsRequest: Sendable {
   /// As in the app file: 8080:80
   public var ports: [String] = []
 
+  /// Also tests the ports against the host's own firewall.
+  public var checksFirewall: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -307,6 +310,9 @@ public nonisolated struct PeerNodeTakenPortsResponse: Sendable {
   // methods supported on all messages.
 
   public var taken: [PeerNodeTakenPortsResponse.Port] = []
+
+  /// With checks_firewall: the ports that the host's firewall drops.
+  public var firewalled: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1041,7 +1047,7 @@ nonisolated extension PeerNodeHostPathsResponse: SwiftProtobuf.Message, SwiftPro
 
 nonisolated extension PeerNodeTakenPortsRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeTakenPortsRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ports\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}ports\0\u{3}checks_firewall\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1050,6 +1056,7 @@ nonisolated extension PeerNodeTakenPortsRequest: SwiftProtobuf.Message, SwiftPro
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.ports) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.checksFirewall) }()
       default: break
       }
     }
@@ -1059,11 +1066,15 @@ nonisolated extension PeerNodeTakenPortsRequest: SwiftProtobuf.Message, SwiftPro
     if !self.ports.isEmpty {
       try visitor.visitRepeatedStringField(value: self.ports, fieldNumber: 1)
     }
+    if self.checksFirewall != false {
+      try visitor.visitSingularBoolField(value: self.checksFirewall, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerNodeTakenPortsRequest, rhs: PeerNodeTakenPortsRequest) -> Bool {
     if lhs.ports != rhs.ports {return false}
+    if lhs.checksFirewall != rhs.checksFirewall {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1071,7 +1082,7 @@ nonisolated extension PeerNodeTakenPortsRequest: SwiftProtobuf.Message, SwiftPro
 
 nonisolated extension PeerNodeTakenPortsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeTakenPortsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}taken\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}taken\0\u{1}firewalled\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1080,6 +1091,7 @@ nonisolated extension PeerNodeTakenPortsResponse: SwiftProtobuf.Message, SwiftPr
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.taken) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.firewalled) }()
       default: break
       }
     }
@@ -1089,11 +1101,15 @@ nonisolated extension PeerNodeTakenPortsResponse: SwiftProtobuf.Message, SwiftPr
     if !self.taken.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.taken, fieldNumber: 1)
     }
+    if !self.firewalled.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.firewalled, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerNodeTakenPortsResponse, rhs: PeerNodeTakenPortsResponse) -> Bool {
     if lhs.taken != rhs.taken {return false}
+    if lhs.firewalled != rhs.firewalled {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
