@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarRPC
 import StellarState
+import StellarTestKit
 import SwiftProtobuf
 import Testing
 
@@ -52,8 +53,8 @@ struct ViewerTests {
         list.applications = [.with { ($0.failure.reason, $0.createdAt.seconds) = (stored, 1_800_000_000) }]
         var expected = list
         expected.applications[0].failure.reason = shown
-        #expect(try caller("view").shown(list) == expected)
-        #expect(try caller("deploy").shown(list) == list)
+        try expectEqual(caller("view").shown(list), expected)
+        try expectEqual(caller("deploy").shown(list), list)
 
         var event = ReplicaLogRecord()
         event.text = Data(stored.utf8)

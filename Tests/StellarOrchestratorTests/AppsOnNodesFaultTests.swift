@@ -105,6 +105,27 @@ struct AppsOnNodesFaultTests {
         }
     }
 
+    @Test func aLimitedLoginDoesNotLearnWhoTookARemovedServicesHost() async throws {
+        try await FakeNodes.with { nodes in
+            let apps = try nodes["n1"].apps
+            var web = Service.sample("web", replicas: 1)
+            web.endpoints = [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
+            try await apps.create(App.sample("shop", [web, Service.sample("worker", replicas: 1)])) { _ in }
+            try await apps.commands.run(.delete("shop.web")) { _ in }
+            try await apps.create(App.sample("bank", [web])) { _ in }
+            let error = await failure {
+                try await apps.commands.run(
+                    .scale("shop.web", replicas: 1),
+                    by: Requester(role: .deploy, apps: ["shop"])
+                ) { _ in }
+            }
+            #expect(
+                "\(String(describing: error))".contains("already used by another app"),
+                "\(String(describing: error))"
+            )
+        }
+    }
+
     @Test func deleteDuringPullCancelsScale() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }

@@ -94,7 +94,13 @@ struct CommandChecks {
             let revived = next.services.filter { removed?.contains($0.name) == true }
             guard !revived.isEmpty else { break }
             try request.requester.checkAccess(toExisting: plan.before)
-            try CheckFailures(claims(of: App(name: command.app, services: revived))).check()
+            let part: App = App(name: command.app, services: revived)
+            try request.requester.checkConflicts(
+                of: part,
+                among: context.cache.current.apps,
+                proxyPorts: context.environment.proxyPorts
+            )
+            try CheckFailures(claims(of: part)).check()
         case .deploy, .update, .rollback, .changeSecret:
             try CheckFailures(claims(of: App(name: command.app, services: next.services))).check()
         }
