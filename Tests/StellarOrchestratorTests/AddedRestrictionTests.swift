@@ -34,6 +34,8 @@ struct AddedRestrictionTests {
             (["a.com": [:]], ["a.com": [:], "a.com/admin": me], true),
             (["*.a.com": [:]], ["*.a.com": [:], "b.a.com": me], true),
             (["a.com": [:]], ["b.com": me], true),
+            (["a.com": [:]], ["a.internal": [:]], true),
+            (["a.internal": [:]], ["b.internal": [:]], false),
             (["a.com": me], ["a.com": me], false),
             (["a.com": me], ["a.com": both], false),
             (["a.com": me], ["a.com": [:]], false),
@@ -42,6 +44,23 @@ struct AddedRestrictionTests {
         for (old, new, isAdded) in cases {
             #expect(app(new).restrictsAccess(beyond: app(old)) == isAdded, "\(old) to \(new)")
         }
+    }
+
+    @Test func aRollbackNamesWhatItOpens() throws {
+        let closed = app(["a.com": ["me": "1"]])
+        func warnings(returningTo old: App) -> [String] {
+            let states = [closed, old].map { DesiredApp(app: $0, assignment: Assignment(), createdAt: 0) }
+            return AppCommand.rollback(states[1].release).protectionsLost(from: states[0], to: states[1])
+                .map { $0.replacing("in the earlier version of shop, ", with: "") }
+        }
+        var published = closed
+        published.services[0].ports = [try PublishedPort.parse("8081:80")]
+        #expect(warnings(returningTo: closed) == [])
+        #expect(warnings(returningTo: app(["a.com": [:]])) == ["a.com has no password"])
+        #expect(
+            warnings(returningTo: app(["a.com": ["me": "0"]])) == ["a.com admits other visitors than today's password"]
+        )
+        #expect(warnings(returningTo: published) == ["port 8081 of web bypasses the password of a.com"])
     }
 
     @Test func aNodeThatFailedLaterHasTheRestriction() {

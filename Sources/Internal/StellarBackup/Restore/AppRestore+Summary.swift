@@ -19,6 +19,9 @@ extension AppRestore {
         summary.changes = await serviceChanges + secretChanges + placementChanges() + hostMounts.changes
         summary.warnings = await plan.warnings + dataWarnings + imageWarnings()
         summary.warnings += await newerData()
+        if let current, current.restore == nil, let next = plan.finalDefinition {
+            summary.warnings += next.app.protectionsLost(since: current.app)
+        }
         if saved == nil {
             describeDeploys(in: &summary)
         } else if VolumeID(source) == nil || !Set(plan.missing).isDisjoint(with: plan.volumes) {

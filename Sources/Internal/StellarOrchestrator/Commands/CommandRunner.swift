@@ -165,7 +165,7 @@ package struct CommandRunner: Sendable {
         plan.ports = await context.portChanges(from: current, to: plan.after)
         plan.warnings =
             await ImageUpdateCheck(context: context).warnings(about: command, pulls: request.pulls, isDryRun: true)
-            + plan.warnings
+            + plan.warnings + command.protectionsLost(from: current, to: plan.after)
         if let next = plan.after, command.isDeployOrUpdate {
             plan.warnings += next.groupChanges(since: current, among: await context.nodes())
             plan.firewalledPorts = await context.firewalledPorts(of: next, since: current)
@@ -242,7 +242,9 @@ package struct CommandRunner: Sendable {
                 } else { [] }
             let visitors: [String] =
                 request.command.isDeployOrUpdate ? await visitorWarnings(about: desired, since: previous) : []
-            let warnings: [String] = request.command.warnings(given: desired) + overcommit + groups + lags
+            let warnings: [String] =
+                request.command.warnings(given: desired) + overcommit + groups + lags
+                + request.command.protectionsLost(from: previous, to: desired)
             for warning in warnings + visitors {
                 progress(SlotProgress(.warning(warning), app: records.app))
             }

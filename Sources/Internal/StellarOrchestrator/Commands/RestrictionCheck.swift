@@ -65,3 +65,11 @@ struct RestrictionCheck {
         return lastSeen >= time + (hasLaterWrite ? 0 : deliveryMilliseconds)
     }
 }
+
+extension AppCommand {
+    /// The warnings of a rollback that opens what is closed. A deploy's own file says that, and a restore has its plan.
+    func protectionsLost(from current: DesiredApp?, to next: DesiredApp?) -> [String] {
+        guard isRollback, let current, let next else { return [] }
+        return next.app.protectionsLost(since: current.app)
+    }
+}
