@@ -171,6 +171,9 @@ extension AppDecoder {
 
     private mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
         var users: [String: String] = [:]
+        if fields.node("basic_auth")?.objectMembers?.isEmpty == true {
+            report("basic_auth", of: fields, "has no users, so it would let everyone in; add one, or remove it")
+        }
         for (name, hash, place) in reader.stringMap(fields, "basic_auth") {
             // Caddy expands `{…}` placeholders. If a name expands to nothing, it rejects the configuration of all apps.
             if name.isEmpty || name.utf8.contains(where: { $0 < 0x20 || ":{".utf8.contains($0) })

@@ -50,6 +50,7 @@ import Testing
             "forward_auth.copy_headers", ["cannot copy"]
         ),
         (#""allow":[]"#, "allow", ["1 to 256"]),
+        (#""basic_auth":{}"#, "basic_auth", ["has no users"]),
         (#""allow":["10.0.0.0/33"]"#, "allow", ["10.0.0.0/33"]),
         (#""allow":["fd00::/8","::/0","10.0.0.1","1::2::3"]"#, "allow", ["1::2::3"]),
         (
