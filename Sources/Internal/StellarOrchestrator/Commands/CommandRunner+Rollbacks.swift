@@ -49,7 +49,11 @@ extension CommandRunner {
         }
         try desired.checkNotRollingBack()
         guard let target = history.rollbackTarget(for: desired) else {
-            throw AppError(.notFound, "\(name) has no earlier version that worked (see: \(Remedy("history", name)))")
+            let cancel: String = desired.rollout == nil ? "" : ". To cancel its first deploy: \(Remedy("rm", name))"
+            throw AppError(
+                .notFound,
+                "\(name) has no earlier version that worked (see: \(Remedy("history", name)))\(cancel)"
+            )
         }
         return target
     }

@@ -91,7 +91,7 @@ extension AccessIdentity {
     /// The error for a command about `target`, which this login does not cover; nil stands for all apps.
     package func refusal(of target: String?) -> StellarError {
         let advice =
-            target.map {
+            target?.nonEmpty.map {
                 ", and cannot use \(quoted($0)). A compose project is named after its directory, unless you add -p APP or set \"name:\" in its file"
             } ?? "; this command must name one of these apps, as in: \(Remedy("events", "--app", "APP"))"
         return StellarError(
