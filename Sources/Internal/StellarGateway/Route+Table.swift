@@ -16,8 +16,23 @@ extension Route {
         .json("GET", "/v1/apps/{name}", summary: "Returns an app with its definition.") {
             try await $0.app(named: $0["name"])
         },
-        .json("GET", "/v1/apps/{name}/history", summary: "Lists an app's versions, newest first.") { call in
-            let request = ApplicationHistoryRequest.with { $0.name = call["name"] }
+        .json(
+            "GET",
+            "/v1/apps/{name}/history",
+            summary: "Lists an app's versions, newest first.",
+            parameters: [
+                .init(
+                    name: "show_values",
+                    type: "boolean",
+                    summary:
+                        "Includes the values of variables, commands and labels. It has no effect for the view role."
+                )
+            ]
+        ) { call in
+            let request = ApplicationHistoryRequest.with {
+                $0.name = call["name"]
+                $0.showValues = call["show_values"] == "true"
+            }
             return try await call.call(Methods.Application.history, request, returning: ApplicationHistoryResponse.self)
                 .gathered
         },

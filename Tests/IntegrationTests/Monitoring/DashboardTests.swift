@@ -23,10 +23,9 @@ struct DashboardTests {
             replicas: 2
             stop_grace_period: 1ms
             endpoints: ["shop.test:80/https", "10.77.0.2:80/http"]
-            labels: ["note=\(markup) \(version)"]
             health_check: {type: exec, command: [test, -e, /ready], interval: 500ms, timeout: 30s, start_period: 10m}
             process:
-              env: [PASSWORD=hunter\(version)]
+              env: [PASSWORD=hunter\(version), "<img>=\(version)"]
               args: [sh, -c, 'echo "\(markup)"; echo hello > /index.html; \(isReady ? "touch /ready;" : "") exec httpd -f -h /']
           - name: db
             image: busybox
@@ -136,7 +135,7 @@ struct DashboardTests {
             }
         }
         _ = try await deploy
-        try await browser.waitFor("v2 current", "web.process.env.PASSWORD: (secret)", "\(Self.markup) 2")
+        try await browser.waitFor("v2 current", "web.process.env.PASSWORD: (secret)", "web.process.env.<img>: (secret)")
     }
 
     private func act(_ browser: Browser, checkingOn node: Node) async throws {
