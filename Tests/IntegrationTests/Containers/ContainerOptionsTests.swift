@@ -58,11 +58,21 @@ struct ContainerOptionsTests {
                     return response.output.contains("nogroup")
                 }
             }
-            _ = try await first.inside("iptables", "-I", "OUTPUT", "-d", "192.0.2.53", "-j", "REJECT")
+            _ = try await first.inside(
+                "iptables",
+                "-I",
+                "FORWARD",
+                "-i",
+                first.bridge,
+                "-d",
+                "192.0.2.53",
+                "-j",
+                "REJECT"
+            )
             _ = try await first.inside("ip", "route", "add", "192.0.2.53", "dev", "lo")
             _ = try await first.exec("shop.shell.0", "nslookup", "-type=a", "www.example.org")
             let counters = try await first.inside("iptables-save", "-c").output
-            #expect(counters.contains(/\[[1-9]\d*:\d+\] -A OUTPUT -d 192.0.2.53/), "the service's server is queried")
+            #expect(counters.contains(/\[[1-9]\d*:\d+\] -A FORWARD -d 192.0.2.53/), "the container queries its server")
 
             for node in cluster.nodes { try await node.start() }
             try await cluster.seeEachOther()
