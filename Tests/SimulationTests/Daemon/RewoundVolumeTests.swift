@@ -223,7 +223,7 @@ import Testing
             try shop.restore()
             let snapshots = try shop.moveBackups(to: "/mnt/new", having: [])
             let error = #expect(throws: StellarError.self) { try shop.restore { $0.undo = true } }
-            #expect(error?.message.hasSuffix("`sctl backups setup /mnt/backups`") == true, "\(error?.message ?? "")")
+            #expect(error?.message.hasSuffix(" --from /mnt/backups`") == true, "\(error?.message ?? "")")
             _ = try shop.moveBackups(to: "/mnt/backups", having: snapshots)
             try shop.restore { $0.undo = true }
         }
