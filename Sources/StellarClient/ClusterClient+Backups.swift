@@ -68,7 +68,7 @@ public struct RestoreOptions: Sendable, Hashable {
 
     /// The backup to restore from.
     public var source: Source
-    /// Where to read that backup; nil for the cluster's own location. Nothing is written to it.
+    /// Another location to restore from, which is only read. With nil, the cluster's own backup location is used.
     public var location: Location?
     /// Restores a copy under this name, without host names, published ports or schedules. The original stays as it is.
     public var newName: String?

@@ -78,7 +78,7 @@ struct ViewRoleTests {
     private func expectFailuresQuoteNothing(for viewer: String, at node: Node, image: String) async throws {
         let failed = try await deploy(step: #"["sh", "-c", "exit 3 # MARK-failing"]"#, at: node, image: image)
         #expect(failed.status != 0)
-        // Whoever deploys learns which program is missing.
+        // The deploy's own error names the missing program.
         let missing = try await deploy(step: #"["psql --password MARK-program"]"#, at: node, image: image)
         #expect(missing.status != 0 && missing.errors.contains("MARK-program"), "\(missing)")
         var responses = try await callEveryMethod(as: viewer, at: node)

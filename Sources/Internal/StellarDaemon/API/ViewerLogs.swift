@@ -14,7 +14,7 @@ final class ViewerLogs: Sendable {
         var isStderr: Bool
     }
 
-    /// What a call has seen of one stream.
+    /// The masking state of one replica's stdout or stderr.
     private struct StreamState: Sendable {
         /// The latest record, with only the text that is held back.
         var held: ReplicaLogRecord

@@ -17,8 +17,8 @@ extension Caller {
 
 /// Removes the text of a spec from the sentences that the view role reads, as `Service.withoutFreeText` does from its fields.
 ///
-/// Stellar's own sentences do not quote such text. Those of runc, tini and Caddy do, and so do those that version 0.6 has
-/// stored. They end up nested in statuses, failures, events and alerts, so all text of a response is searched for them.
+/// Errors from runc, tini and Caddy can quote a command or a setting, and so can messages that version 0.6 has stored. They
+/// end up inside statuses, failures, events and alerts, so every string of a response is searched.
 enum ViewerText {
     /// One way in which a sentence quotes a spec.
     private struct Quotation: Sendable {

@@ -67,7 +67,7 @@ struct RestrictionCheck {
 }
 
 extension AppCommand {
-    /// The warnings of a rollback that opens what is closed. A deploy's own file says that, and a restore has its plan.
+    /// For a rollback, a warning for each restriction that it removes. A restore lists these in its own plan.
     func protectionsLost(from current: DesiredApp?, to next: DesiredApp?) -> [String] {
         guard isRollback, let current, let next else { return [] }
         return next.app.protectionsLost(since: current.app)

@@ -1,7 +1,7 @@
 import StellarCore
 import StellarState
 
-// Only new specs and values are checked. What the cluster has accepted before must stay available to a rollback or a restore.
+// These checks apply only to new specs and values, so that they never block a rollback or a restore.
 extension SecretCommands {
     /// The most problems that one refusal lists.
     private static let maximumProblems: Int = 10
