@@ -28,10 +28,10 @@ help:
 	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
-	@echo 'make lint        checks formatting, shell scripts and project rules'
+	@echo 'make lint        checks formatting, project rules, and the shell, Python and JavaScript files'
 	@echo 'make check-api   checks that the libraries are compatible with the previous release'
 	@echo 'make docs        builds the library documentation in .build/docs'
-	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
+	@echo 'make reference   regenerates Docs/Reference and the JSON Schemas from the code'
 	@echo 'make generate    generates Swift code from the .proto files'
 	@echo 'Each script in scripts/ and Benchmarks/ prints its usage with --help.'
 
@@ -114,6 +114,7 @@ lint:
 	@scripts/lint/format.sh --lint
 	@scripts/lint/tidy.sh
 	@scripts/lint/check-shell.sh
+	@scripts/lint/check-scripts.sh
 
 check-api:
 	@scripts/lint/check-api.sh

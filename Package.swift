@@ -7,6 +7,7 @@ let isRelease = Context.environment["STELLAR_RELEASE"] != nil
 
 /// Works around a code generation bug in Swift 6.3. If a throwing function ends by copying memory, LLVM emits a tail call to
 /// `memcpy` without clearing the error register, so the caller can catch an error that was never thrown.
+/// The bug is swiftlang/swift#90477. LLVM fixed it in August 2026, so the flags can go once the oldest supported Swift has that fix.
 /// `scripts/build/release.sh` passes the same flags for the dependencies, and `scripts/lint/check-tail-calls.sh` checks the result.
 let noTailCalls = ["-Xclang", "-default-function-attr", "-Xclang", "disable-tail-calls=true"].flatMap { ["-Xcc", $0] }
 
@@ -29,7 +30,8 @@ let staticRuntime = LinkerSetting.unsafeFlags([
     "-lswift_RegexParser",
 ])
 
-let shippedPrograms = ["stellar", "sctl", "stellar-log", "stellar-simulator"]
+/// The shipped programs that use the Swift runtime. `stellar-log` has none.
+let shippedPrograms = ["stellar", "sctl", "stellar-simulator"]
 
 /// A release uses exactly the version that was tested. Packages that embed Stellar can use any compatible one.
 func versions(from tested: Version) -> Range<Version> {
@@ -53,7 +55,12 @@ let dependencies: [Package.Dependency] = [
 
 // SwiftPM downloads a package only if one of its uses is enabled, so each use names the trait that needs it.
 let traits: Set<Trait> = [
-    .trait(name: "Libraries", description: "Every library. StellarCore alone needs no trait, and no other package."),
+    .trait(name: "Compose", description: "MergedProject of StellarCompose, without OpenSSL and NIO."),
+    .trait(
+        name: "Libraries",
+        description: "Every library. StellarCore alone needs no trait, and no other package.",
+        enabledTraits: ["Compose"]
+    ),
     .trait(name: "Programs", description: "The stellar and sctl programs.", enabledTraits: ["Libraries"]),
     .default(enabledTraits: ["Programs"]),
 ]
@@ -72,23 +79,32 @@ let nioPosix = product("NIOPosix", of: "swift-nio")
 let protobuf = product("SwiftProtobuf", of: "swift-protobuf")
 let signals = product("UnixSignals", of: "swift-service-lifecycle")
 let subprocess = product("Subprocess", of: "swift-subprocess")
-let swiftSystem = product("SystemPackage", of: "swift-system")
+let swiftSystem = product("SystemPackage", of: "swift-system", for: "Compose")
 let argumentParser = product("ArgumentParser", of: "swift-argument-parser", for: "Programs")
 let asyncAlgorithms = product("AsyncAlgorithms", of: "swift-async-algorithms", for: "Programs")
 let httpTypes = product("HTTPTypes", of: "swift-http-types", for: "Programs")
 let hummingbird = product("HummingbirdCore", of: "hummingbird", for: "Programs")
 
-/// Without the condition, SwiftPM would tell a user of StellarCore to install the library.
-func systemLibrary(_ name: String) -> Target.Dependency { .byName(name: name, condition: .when(traits: ["Libraries"])) }
+/// Without the condition, SwiftPM would tell a user of StellarCore to install the system's libraries.
+func target(_ name: String, for trait: String = "Libraries") -> Target.Dependency {
+    .byName(name: name, condition: .when(traits: [trait]))
+}
 
-let nghttp2 = systemLibrary("CStellarNghttp2")
-let openSSL = systemLibrary("CStellarOpenSSL")
-let seccomp = systemLibrary("CStellarSeccomp")
-let sqlite = systemLibrary("CStellarSQLite")
-let yaml = systemLibrary("CStellarYAML")
-let zlib = systemLibrary("CStellarZlib")
+let nghttp2 = target("CStellarNghttp2")
+let openSSL = target("CStellarOpenSSL")
+let seccomp = target("CStellarSeccomp")
+let sqlite = target("CStellarSQLite")
+let yaml = target("CStellarYAML", for: "Compose")
+let zlib = target("CStellarZlib")
 
-let internals = "Sources/Internal"
+// The folders of the modules without a stable API. Docs/Internals/Architecture.md shows which of them may import which.
+let shared = "Sources/Internal/Shared"
+let sctl = "Sources/Internal/Sctl"
+let daemon = "Sources/Internal/Daemon"
+let features = "\(daemon)/Features"
+let node = "\(daemon)/Node"
+let control = "\(daemon)/Control"
+let base = "\(daemon)/Base"
 let tools = "Tools"
 
 /// Declares a system C library, found through pkg-config.
@@ -135,7 +151,10 @@ let publicLibraries = [
             "StellarRPCProtobuf", "StellarTransfer", logging, nioCore, nioPosix, protobuf, swiftSystem,
         ]
     ),
-    library("StellarCompose", ["StellarCore", "StellarPlatform", "StellarTransfer", "StellarYAML", swiftSystem]),
+    library(
+        "StellarCompose",
+        ["StellarCore", "StellarPlatform", target("StellarTransfer"), "StellarYAML", swiftSystem]
+    ),
     library(
         "StellarGossip",
         [
@@ -169,7 +188,12 @@ let executables = [
         ]
     ),
     executable("sctl", ["StellarCLI"]),
-    executable("stellar-log", in: internals, ["StellarLogs"]),
+    .executableTarget(
+        name: "stellar-log",
+        dependencies: ["CStellarLibc"],
+        path: "\(base)/stellar-log",
+        swiftSettings: swiftSettings + [.enableExperimentalFeature("Embedded")]
+    ),
     executable("stellar-simulator", in: tools, ["StellarSimulator", argumentParser]),
     executable("stellar-lab", in: tools, ["StellarSystem", "StellarTestKit", argumentParser]),
     executable("gossip-node", in: tools, ["StellarGossip", logging, nioCore, nioPosix]),
@@ -179,7 +203,7 @@ let executables = [
 let internalLibraries = [
     library(
         "StellarCLI",
-        in: internals,
+        in: sctl,
         [
             "CStellarPackaging", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
             "StellarRPC", "StellarRPCProtobuf", "StellarTransfer", argumentParser, logging, nioCore, nioPosix,
@@ -188,7 +212,7 @@ let internalLibraries = [
     ),
     library(
         "StellarDaemon",
-        in: internals,
+        in: daemon,
         [
             "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore", "StellarGateway", "StellarGossip",
             "StellarLogs", "StellarMonitoring", "StellarNet", "StellarHost", "StellarOrchestrator", "StellarPeers",
@@ -199,7 +223,7 @@ let internalLibraries = [
     ),
     library(
         "StellarBackup",
-        in: internals,
+        in: features,
         [
             "CStellarLinux", "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarHost",
             "StellarOrchestrator", "StellarPeers", "StellarPlanning", "StellarProxy", "StellarRPC", "StellarRuntime",
@@ -209,7 +233,7 @@ let internalLibraries = [
     ),
     library(
         "StellarGateway",
-        in: internals,
+        in: features,
         [
             "CStellarDashboard", "StellarAPI", "StellarCore", "StellarLimits", "StellarRPC", "StellarRPCProtobuf",
             asyncAlgorithms, httpTypes, hummingbird, logging, nioCore, nioPosix, protobuf,
@@ -217,7 +241,7 @@ let internalLibraries = [
     ),
     library(
         "StellarMonitoring",
-        in: internals,
+        in: features,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarHost", "StellarPeers", "StellarPlanning",
             "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", logging, protobuf,
@@ -225,7 +249,7 @@ let internalLibraries = [
     ),
     library(
         "StellarProxy",
-        in: internals,
+        in: features,
         [
             "StellarAPI", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator", "StellarPeers",
             "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarState", "StellarStore", "StellarSystem",
@@ -234,7 +258,7 @@ let internalLibraries = [
     ),
     library(
         "StellarHost",
-        in: internals,
+        in: node,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarLogs", "StellarNet", "StellarOrchestrator",
             "StellarPeers", "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
@@ -244,7 +268,7 @@ let internalLibraries = [
     ),
     library(
         "StellarVolumes",
-        in: internals,
+        in: node,
         [
             "CStellarLinux", "StellarAgent", "StellarCore", "StellarPlanning", "StellarPlatform", "StellarRuntime",
             "StellarState", "StellarSystem", "StellarTransfer", logging, nioCore, swiftSystem,
@@ -252,7 +276,7 @@ let internalLibraries = [
     ),
     library(
         "StellarPeers",
-        in: internals,
+        in: node,
         [
             "StellarAPI", "StellarAgent", "StellarCore", "StellarGossip", "StellarNet", "StellarOrchestrator",
             "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState", "StellarStore",
@@ -261,12 +285,12 @@ let internalLibraries = [
     ),
     library(
         "StellarOrchestrator",
-        in: internals,
+        in: control,
         ["StellarCore", "StellarPlanning", "StellarState", "StellarStore", "StellarSystem", logging]
     ),
     library(
         "StellarAgent",
-        in: internals,
+        in: control,
         [
             "StellarCore", "StellarInvariants", "StellarPlanning", "StellarState", "StellarStore", "StellarSystem",
             logging,
@@ -274,21 +298,21 @@ let internalLibraries = [
     ),
     library(
         "StellarState",
-        in: internals,
+        in: control,
         [
             "StellarAPI", "StellarCore", "StellarGossip", "StellarInvariants", "StellarLogs", "StellarNet",
             "StellarPlanning", "StellarStore", "StellarSystem", logging, protobuf,
         ]
     ),
-    library("StellarPlanning", in: internals, ["StellarCore", "StellarStore"]),
+    library("StellarPlanning", in: control, ["StellarCore", "StellarStore"]),
     library(
         "StellarStore",
-        in: internals,
+        in: base,
         [sqlite, "StellarInvariants", "StellarSystem", logging, swiftSystem]
     ),
     library(
         "StellarAPI",
-        in: internals,
+        in: shared,
         [
             "CStellarVersion", zlib, "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
             logging,
@@ -297,33 +321,31 @@ let internalLibraries = [
     ),
     library(
         "StellarRPC",
-        in: internals,
+        in: shared,
         [
-            nghttp2, openSSL, "StellarInvariants", "StellarLimits", "StellarPlatform", deque,
-            logging, nioCore,
-            nioPosix, swiftSystem,
+            nghttp2, openSSL, "StellarCore", "StellarInvariants", "StellarLimits", "StellarPlatform", deque, logging,
+            nioCore, nioPosix, swiftSystem,
         ]
     ),
-    library("StellarRPCProtobuf", in: internals, ["StellarRPC", nioCore, protobuf]),
+    library("StellarRPCProtobuf", in: shared, ["StellarRPC", nioCore, protobuf]),
     library(
         "StellarSystem",
-        in: internals,
+        in: base,
         [
-            "CStellarCurl", openSSL, "CStellarLinux", "StellarCore", "StellarInvariants", nioPosix,
+            "CStellarCurl", openSSL, "CStellarLinux", "StellarCore", "StellarInvariants", logging, nioPosix,
             subprocess, swiftSystem,
         ]
     ),
     library(
         "StellarPlatform",
-        in: internals,
+        in: shared,
         [openSSL, "CStellarShellPipe", "StellarInvariants", swiftSystem]
     ),
-    library("StellarTransfer", in: internals, [openSSL, "StellarCore", "StellarPlatform"]),
-    library("StellarYAML", in: internals, [yaml, "StellarCore"]),
-    library("StellarLimits", in: internals, ["StellarInvariants", nioCore]),
-    library("StellarInvariants", in: internals, []),
-    // A logger process runs for each container, so this target has no dependencies.
-    library("StellarLogs", in: internals, []),
+    library("StellarTransfer", in: shared, [openSSL, "StellarCore", "StellarPlatform"]),
+    library("StellarYAML", in: shared, [yaml, "StellarCore"]),
+    library("StellarLimits", in: shared, ["StellarInvariants", nioCore]),
+    library("StellarInvariants", in: shared, []),
+    library("StellarLogs", in: base, []),
     library(
         "StellarSimulator",
         in: tools,
@@ -348,6 +370,7 @@ let cTargets = [
     system("CStellarSQLite", "sqlite3", apt: "libsqlite3-dev"),
     system("CStellarYAML", "yaml-0.1", apt: "libyaml-dev"),
     system("CStellarZlib", "zlib", apt: "zlib1g-dev"),
+    .systemLibrary(name: "CStellarLibc", path: "Sources/C/CStellarLibc"),
     .systemLibrary(name: "CStellarShellPipe", path: "Sources/C/CStellarShellPipe"),
     shim("CStellarCurl"),
     shim("CStellarLinux"),
@@ -359,6 +382,15 @@ let cTargets = [
     shim("CStellarDashboard"),
     shim("CStellarPackaging"),
     shim("CStellarVersion"),
+]
+
+/// What the tests of the daemon's modules share. `DaemonFakes` needs all of it, so a shorter list would not build less.
+let wholeDaemon: [Target.Dependency] = [
+    "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGateway",
+    "StellarGossip", "StellarHost", "StellarLogs", "StellarMonitoring", "StellarNet", "StellarOrchestrator",
+    "StellarPeers", "StellarPlanning", "StellarPlatform", "StellarProxy", "StellarRPC", "StellarRPCProtobuf",
+    "StellarRuntime", "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit",
+    "StellarTransfer", "StellarVolumes", "StoreFakes", logging, nioCore, protobuf,
 ]
 
 let testTargets = [
@@ -377,6 +409,7 @@ let testTargets = [
             "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, protobuf,
         ]
     ),
+    tests("ClientFakes", ["StellarAPI", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit", protobuf]),
     tests("StoreFakes", ["StellarStore", "StellarTestKit", logging]),
     tests("GossipPeerTests", ["SeededRandom", "StellarGossip", "StellarSystem", "StellarTestKit"], exclude: ["peer"]),
     tests(
@@ -392,18 +425,14 @@ let testTargets = [
         [
             "SeededRandom", "SimulatedGossip", "StellarAPI", "StellarAgent", "StellarBackup", "StellarCore",
             "StellarDaemon", "StellarGossip", "StellarMonitoring", "StellarOrchestrator", "StellarPlanning",
-            "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit", protobuf,
+            "StellarProxy", "StellarSimulator", "StellarState", "StellarStore", "StellarTestKit", protobuf,
         ]
     ),
-    tests("StellarAPITests", ["StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]),
     tests(
-        "StellarAgentTests",
-        [
-            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs",
-            "StellarNet", "StellarOrchestrator", "StellarPlanning", "StellarRPC", "StellarSimulator", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit",
-        ]
+        "StellarAPITests",
+        ["SeededRandom", "StellarAPI", "StellarCore", "StellarRPC", "StellarTestKit", nioCore, protobuf]
     ),
+    tests("StellarAgentTests", wholeDaemon),
     tests(
         "StellarBackupTests",
         [
@@ -414,44 +443,30 @@ let testTargets = [
     tests(
         "StellarCLITests",
         [
-            "StellarAPI", "StellarCLI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
-            "StellarRPC",
-            "StellarRPCProtobuf", "StellarTestKit", "StellarYAML", argumentParser, protobuf,
+            "ClientFakes", "StellarAPI", "StellarCLI", "StellarClient", "StellarCompose", "StellarCore",
+            "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit", "StellarYAML", argumentParser,
+            protobuf,
         ]
     ),
-    tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit", "StellarYAML"]),
+    tests(
+        "StellarClientTests",
+        [
+            "ClientFakes", "StellarAPI", "StellarClient", "StellarCompose", "StellarCore", "StellarPlatform",
+            "StellarRPC", "StellarRPCProtobuf", "StellarTestKit", nioCore, protobuf,
+        ]
+    ),
+    tests("StellarComposeTests", ["SeededRandom", "StellarCompose", "StellarCore", "StellarTestKit", "StellarYAML"]),
     tests("StellarCoreTests", ["SeededRandom", "StellarCore", "StellarTestKit"]),
-    tests(
-        "StellarDaemonTests",
-        [
-            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarGossip", "StellarHost",
-            "StellarOrchestrator", "StellarPeers", "StellarPlanning", "StellarRPC", "StellarRPCProtobuf",
-            "StellarSimulator", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes",
-            nioCore, protobuf,
-        ]
-    ),
-    tests(
-        "StellarGatewayTests",
-        [
-            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGateway", "StellarPeers",
-            "StellarPlanning", "StellarRPC", "StellarState", "StellarStore", "StellarTestKit",
-        ]
-    ),
+    tests("StellarDaemonTests", wholeDaemon),
+    tests("StellarGatewayTests", wholeDaemon),
     tests(
         "StellarGossipTests",
         ["SeededRandom", "StellarCore", "StellarGossip", "StellarTestKit", lifecycle, logging, nioCore, nioPosix]
     ),
     tests("StellarInvariantsTests", ["StellarInvariants"]),
     tests("StellarLimitsTests", ["StellarLimits"]),
-    tests("StellarLogsTests", ["StellarLogs", "StellarTestKit"]),
-    tests(
-        "StellarMonitoringTests",
-        [
-            "DaemonFakes", "StellarAPI", "StellarCore", "StellarDaemon", "StellarMonitoring", "StellarPlanning",
-            "StellarProxy", "StellarRuntime", "StellarState", "StellarStore", "StellarSystem", "StellarTestKit",
-            protobuf,
-        ]
-    ),
+    tests("StellarLogsTests", ["SeededRandom", "StellarLogs", "StellarTestKit"]),
+    tests("StellarMonitoringTests", wholeDaemon),
     tests(
         "StellarNetTests",
         [
@@ -459,30 +474,12 @@ let testTargets = [
             "StellarRPCProtobuf", "StellarSystem", "StellarTestKit", lifecycle, logging, nioCore, nioPosix, protobuf,
         ]
     ),
+    tests("StellarHostTests", wholeDaemon),
+    tests("StellarOrchestratorTests", wholeDaemon),
+    tests("StellarPeersTests", wholeDaemon),
     tests(
-        "StellarHostTests",
-        [
-            "DaemonFakes", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon", "StellarLogs", "StellarNet",
-            "StellarHost", "StellarPlanning", "StellarRPC", "StellarRuntime", "StellarState", "StellarStore",
-            "StellarSystem", "StellarTestKit", "StellarTransfer", "StellarVolumes", "StoreFakes", logging, nioCore,
-        ]
-    ),
-    tests(
-        "StellarOrchestratorTests",
-        [
-            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarAgent", "StellarCore", "StellarDaemon",
-            "StellarGossip", "StellarLogs", "StellarHost", "StellarNet", "StellarOrchestrator", "StellarPeers",
-            "StellarPlanning", "StellarRPC", "StellarSimulator", "StellarState", "StellarStore", "StellarSystem",
-            "StellarTestKit", "StoreFakes",
-        ]
-    ),
-    tests(
-        "StellarPeersTests",
-        [
-            "DaemonFakes", "SeededRandom", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip",
-            "StellarPeers", "StellarPlanning", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarState",
-            "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging, nioCore, protobuf,
-        ]
+        "StellarPlanningTests",
+        ["SeededRandom", "StellarCore", "StellarPlanning", "StellarStore", "StellarTestKit"]
     ),
     tests(
         "StellarProxyTests",
@@ -510,7 +507,7 @@ let testTargets = [
     tests(
         "StellarStateTests",
         [
-            "StellarAPI", "StellarCore", "StellarNet", "StellarPlanning", "StellarProxy", "StellarRPC", "StellarState",
+            "StellarAPI", "StellarCore", "StellarNet", "StellarPlanning", "StellarRPC", "StellarState",
             "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes", logging,
         ]
     ),
@@ -518,7 +515,7 @@ let testTargets = [
         "StellarStoreTests",
         ["SeededRandom", "SimulatedGossip", "StellarStore", "StellarSystem", "StellarTestKit", "StoreFakes"]
     ),
-    tests("StellarSystemTests", ["StellarSystem", "StellarTestKit"]),
+    tests("StellarSystemTests", ["StellarCore", "StellarSystem", "StellarTestKit", logging]),
     tests("StellarTestKitTests", ["StellarTestKit"]),
     tests(
         "StellarVolumesTests",
@@ -562,8 +559,10 @@ let optionalTargets = [
     outsider("GitDeploy", in: examples, ["StellarClient", "StellarCompose", "StellarCore"]),
     outsider("DeployProject", in: examples, ["StellarClient", "StellarCompose", "StellarCore"]),
     outsider("LoadCompose", in: examples, ["StellarCompose", "StellarCore"]),
+    outsider("PrintCompose", in: examples, ["StellarCompose"]),
     outsider("RunContainer", in: examples, ["StellarCore", "StellarRuntime"]),
     outsider("WatchMembers", in: examples, ["StellarGossip", lifecycle, logging]),
+    outsider("time-client", in: "Benchmarks", ["StellarClient"]),
     outsider(
         "StellarFuzz",
         in: "Fuzz",

@@ -106,19 +106,22 @@ function services(app) {
   return rows.length > 0 && h('div.services', card('Services', null, table(['Service', 'Node', 'Status', '~Uptime', ''], rows)));
 }
 
-const serviceName = (name, image) =>
-  [h('b', name), h('div.note.clip', { title: image }, image.replace(/^([^/]*pushed\.stellar|docker\.io(\/library)?)\/|@sha256:.*/g, ''))];
+const imageNote = image =>
+  h('div.note.clip', { title: image }, image.replace(/^([^/]*pushed\.stellar|docker\.io(\/library)?)\/|@sha256:.*/g, ''));
 
-/** A row for the service. If it has several replicas, a row for each of them follows. */
+const serviceName = (name, image) => [h('b', name), imageNote(image)];
+
+/** A row for the service. If it has several replicas, a row for each follows, with its image if that is another one. */
 function serviceRows(service, replicas) {
   const [app, name] = service.split('.');
   const logs = target => can('view', app) && logsLink(target);
   const { image } = replicas.find(replica => !replica.status.outdated) ?? replicas[0];
   const tools = h('span.tools', scale(service, replicas.length), restart(service), logs(service));
   if (replicas.length === 1) return [[serviceName(name, image), ...replicaCells(replicas[0]), tools]];
+  const label = replica => [h('span.replica', replica.name.slice(app.length + 1)), replica.image !== image && imageNote(replica.image)];
   return [
     [serviceName(name, image), null, squares(replicas), null, tools],
-    ...replicas.map(replica => [h('span.replica', replica.name.slice(app.length + 1)), ...replicaCells(replica), logs(replica.name)]),
+    ...replicas.map(replica => [label(replica), ...replicaCells(replica), logs(replica.name)]),
   ];
 }
 

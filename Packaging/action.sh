@@ -10,7 +10,7 @@ login=$LOGIN
 unset LOGIN
 
 source=$(dirname "$0")/..
-version=$(sed -n 's/.*static let current = "\(.*\)"/\1/p' "$source/Sources/Internal/StellarAPI/StellarVersion.swift")
+version=$(sed -n 's/.*static let current = "\(.*\)"/\1/p' "$source/Sources/Internal/Shared/StellarAPI/StellarVersion.swift")
 url=${RELEASE:-$REPOSITORY/releases/download/v$version}
 export STELLAR_PREFIX=$RUNNER_TEMP/stellar
 export PATH=$STELLAR_PREFIX/bin:$PATH

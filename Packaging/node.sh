@@ -2,7 +2,7 @@
 # node.sh COMMAND [ARGUMENT...]: installs, upgrades or removes Stellar on this host. It must run as root.
 #
 # sctl uploads this script to a temporary directory, together with the files that a command needs, and runs it over SSH
-# (Sources/Internal/StellarCLI/Install). Progress goes to stderr. Stdout has the result, or the error message if the exit status is 1.
+# (Sources/Internal/Sctl/StellarCLI/Install). Progress goes to stderr. Stdout has the result, or the error message if the exit status is 1.
 # Every command can be repeated after an interruption.
 set -eu
 cd "$(dirname "$0")"

@@ -26,6 +26,7 @@ let package = Package(
         example("Autoscaler", using: "StellarClient", "StellarCore"),
         example("GitDeploy", using: "StellarClient", "StellarCompose", "StellarCore"),
         example("LoadCompose", using: "StellarCompose", "StellarCore"),
+        example("PrintCompose", using: "StellarCompose"),
         example("Embedding", using: "StellarCore"),
         example("AppInCode", using: "StellarCore"),
         example("WatchMembers", using: "StellarGossip", and: [logging, lifecycle]),

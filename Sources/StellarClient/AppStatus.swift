@@ -14,10 +14,10 @@ public struct AppStatus: ClusterResult {
         public var node: String { document["node"].text }
         /// The image's reference.
         public var image: String { document["image"].text }
-        /// The state; nil if its node is unavailable or cannot report it. `stopped` stands for completed, scheduled and idle.
-        public var state: ReplicaState? {
-            RestingState(rawValue: status["state"].text) == nil ? status["state"].word() : .stopped
-        }
+        /// The state; nil if its node is unavailable or cannot report it. For `stopped`, see ``restingState``.
+        public var state: ReplicaState? { restingState == nil ? status["state"].word() : .stopped }
+        /// Whether a stopped replica has completed, is scheduled or is idle; nil in any other state.
+        public var restingState: RestingState? { status["state"].word() }
         /// The result of its health check; nil if it has none.
         public var health: Health? { status["health"].word() }
         /// Why it is not running, or the output of its last failed check.
@@ -79,6 +79,12 @@ public struct AppStatus: ClusterResult {
     public var summary: String { document["status"].text }
     /// The replicas, sorted by ID. A stopped app has none.
     public var replicas: [Replica] { (document["replicas"].results() as [Replica]).sorted { $0.id < $1.id } }
+    /// The sorted names of the services that have replicas.
+    public var services: [String] { document["services"].strings }
+    /// The number of replicas that are ready, as in the READY column of `sctl ls`.
+    public var readyReplicas: Int { document["ready_replicas"].int ?? 0 }
+    /// The number of replicas that should be ready.
+    public var desiredReplicas: Int { document["desired_replicas"].int ?? 0 }
     /// The state of the whole app.
     public var state: AppState { document["state"].word() ?? .unready }
     /// The failure of the latest deploy or rollback. While the app is still updating, the outcome is not final.
@@ -123,7 +129,11 @@ public struct AppRevision: ClusterResult {
     public var isImageMissing: Bool { document["image_missing"].isTrue }
     /// Whether a concurrent command displaced it, for example during a network partition.
     public var isLost: Bool { document["lost"].isTrue }
-    /// The hash of its Git commit, followed by `-dirty` if tracked files had uncommitted changes; nil if unknown.
+    /// The hash of its Git commit; nil if unknown.
+    public var commitHash: String? { commit.flatMap { GitCommit($0) }?.hash }
+    /// Whether tracked files had uncommitted changes.
+    public var hasUncommittedChanges: Bool { commit.flatMap { GitCommit($0) }?.isDirty == true }
+    /// The commit as `sctl history` names it: the ``commitHash``, followed by `-dirty` if it ``hasUncommittedChanges``.
     public var commit: String? { document["commit"].string }
     /// The first line of the commit's message; nil if unknown, or for the view role.
     public var subject: String? { document["subject"].string }

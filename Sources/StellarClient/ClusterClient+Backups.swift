@@ -1,7 +1,6 @@
 package import StellarAPI
 import StellarCore
 public import StellarPlatform
-import StellarRPC
 import SwiftProtobuf
 
 /// The progress of a backup, a restore or a verification.
@@ -103,11 +102,23 @@ public struct RestoreOptions: Sendable, Hashable {
 public struct RestorePlan: ClusterResult {
     /// A volume that is replaced or created.
     public struct Volume: Sendable, Hashable {
+        /// Where a volume's data comes from.
+        public enum Origin: String, Sendable, Codable {
+            /// The backup has the volume's files.
+            case files
+            /// The service loads a dump.
+            case dump
+            /// The backup has nothing for the volume, so it starts empty.
+            case empty
+        }
+
         /// The volume's full name.
         public let name: String
         /// The node that gets the data.
         public let node: String
-        /// Where the data comes from: `files`, `dump` or `empty`.
+        /// Where the data comes from; nil if the cluster is newer than this client.
+        public var origin: Origin? { Origin(rawValue: source) }
+        /// The ``origin`` as text.
         public let source: String
         /// The size of the files or the dump; nil if it is not known.
         public let sizeBytes: UInt64?
@@ -192,8 +203,7 @@ extension ClusterClient {
                 }
             }
         } catch  where !backup.missing.isEmpty {
-            let reasons = (error as? RPCError)?.message ?? "\(error)"
-            throw PartialBackupError(backup: BackupSummary(json: backup), description: reasons)
+            throw PartialBackupError(backup: BackupSummary(json: backup), description: "\(error)")
         }
         return BackupSummary(json: backup)
     }

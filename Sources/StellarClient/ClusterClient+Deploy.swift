@@ -62,24 +62,14 @@ extension ClusterClient {
         lookups: DeployLookups,
         progress: @escaping ProgressHandler
     ) async throws -> Deployment {
-        var (project, lookups) = (project, lookups)
-        lookups.select(project.app.name)
-        var promotion: Promotion?
-        if let environment = options.promotesFrom {
-            let document = project.document
-            promotion = try await Promotion(from: environment, to: &project.app, of: document, client: self)
-        }
-        try await project.applyFallbacks(with: &lookups, options: options, progress: progress)
-        var deployment = try Deployment(
-            of: project.spec,
-            in: project,
-            client: self,
+        var lookups: DeployLookups = lookups
+        var deployment: Deployment = try await Deployment(
+            resolving: project,
+            using: &lookups,
             options: options,
-            promotion: promotion,
             progress: progress
         )
-        deployment.lookups = lookups
-        try await deployment.prepare()
+        try await deployment.prepare(using: &lookups)
         return deployment
     }
 
@@ -91,8 +81,9 @@ extension ClusterClient {
         options: DeployOptions = DeployOptions(),
         progress: @escaping ProgressHandler = { _ in }
     ) async throws -> Deployment {
-        var deployment = try Deployment(of: AppSpec(app), in: nil, client: self, options: options, progress: progress)
-        try await deployment.prepare()
+        var deployment: Deployment = try Deployment(of: app, client: self, options: options, progress: progress)
+        var lookups: DeployLookups = DeployLookups(client: self, app: app.name)
+        try await deployment.prepare(using: &lookups)
         return deployment
     }
 
@@ -192,12 +183,19 @@ extension ClusterClient {
         try await follow(progress) { try await $0.application.restart(name, progress: $1) }
     }
 
-    /// Stops the replicas of `APP` or `APP.SERVICE`, and keeps its definition and volumes.
+    /// Stops the replicas of `APP` or `APP.SERVICE`, and keeps its definition, its volumes and its containers' files.
     ///
     /// - Throws: ``DeployError`` with the outcome `waitingForNode` if a replica may still run on an unreachable node.
     @discardableResult
     public func stop(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
         try await follow(progress) { try await $0.application.stop(name, progress: $1) }
+    }
+
+    /// Like ``stop(_:progress:)``, but discards the containers' files. The services may be stopped already.
+    @discardableResult
+    public func takeDown(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
+        let request: ApplicationStopRequest = .with { ($0.name, $0.discardContainers) = (name, true) }
+        return try await follow(progress) { try await $0.application.stop(request, $1) }
     }
 
     /// Starts a stopped `APP` or `APP.SERVICE`, and waits until it is ready.

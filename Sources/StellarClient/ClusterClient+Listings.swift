@@ -117,7 +117,7 @@ extension ClusterClient {
 
     /// - Parameter options: The request, without its names.
     package func listVolumes(_ names: [String], _ options: VolumeListRequest) async throws -> VolumeListResponse {
-        func fetch(_ names: [String], _ options: VolumeListRequest) async throws -> VolumeListResponse {
+        @Sendable func fetch(_ names: [String], _ options: VolumeListRequest) async throws -> VolumeListResponse {
             var request = options
             request.names = names
             if request.measure { return try await call { try await $0.volumes.list(request) } }
@@ -126,14 +126,15 @@ extension ClusterClient {
         try names.forEach(Self.checkSyntax)
         let response = try await fetch(names, options)
         // The daemon lists a service's volumes for any of its replicas, and a volume's name can end with a number too.
+        let ids: Set<String> = Set(response.volumes.map(\.id) + response.trash.map(\.volume))
         for name in names where Selection(name)?.replica != nil {
-            let ids = response.volumes.map(\.id) + response.trash.map(\.volume)
             if !ids.isEmpty, !ids.contains(name) { try await requireExisting(name) }
         }
-        guard names.count > 1 || response.volumes.isEmpty && response.trash.isEmpty else { return response }
-        // Only the daemon knows which volumes a name selects. The volumes and the trash of a deleted app still exist.
-        for name in names {
-            if try await !fetch([name], VolumeListRequest()).volumes.isEmpty { continue }
+        guard names.count > 1 || ids.isEmpty else { return response }
+        let listed: Set<String> = ids.union(ids.compactMap { VolumeID($0)?.app })
+        // Only the daemon knows which volumes another name selects. The volumes and the trash of a deleted app still exist.
+        _ = try await concurrently(names.filter { !listed.contains($0) }) { (name: String) -> Void in
+            if try await !fetch([name], VolumeListRequest()).volumes.isEmpty { return }
             if try await fetch([name], .with { $0.trash = true }).trash.isEmpty { try await requireExisting(name) }
         }
         return response
@@ -167,19 +168,36 @@ extension ClusterClient {
     private func list<Item, ID: Hashable>(
         _ names: [String],
         id: (Item) -> ID,
-        fetch: (APIClient, _ name: String?) async throws -> Gathered<Item>
+        fetch: @escaping @Sendable (APIClient, _ name: String?) async throws -> Gathered<Item>
     ) async throws -> Gathered<Item> {
         guard !names.isEmpty else { return try await query { try await fetch($0, nil) } }
         try names.forEach(Self.checkSyntax)
+        let parts: [Gathered<Item>] = try await concurrently(names) { name in
+            let part: Gathered<Item> = try await query { try await fetch($0, name) }
+            if part.items.isEmpty { try await requireExisting(name) }
+            return part
+        }
         var all = Gathered<Item>()
         var seen: Set<ID> = []
-        for name in names {
-            let part = try await query { try await fetch($0, name) }
-            if part.items.isEmpty { try await requireExisting(name) }
+        for part in parts {
             all.items += part.items.filter { seen.insert(id($0)).inserted }
             all.missing = (all.missing + part.missing).merged
         }
         return all
+    }
+
+    /// Overlaps the round trips for several names. It returns the results in order, or throws the first name's error.
+    package func concurrently<Value: Sendable>(
+        _ names: [String],
+        _ body: @escaping @Sendable (String) async throws -> Value
+    ) async throws -> [Value] {
+        // The calls must share one attempt to connect, also if it fails.
+        if names.count > 1 { try await connect() }
+        let results: [Result<Value, any Error>] = await names.mapConcurrently { name in
+            do { return .success(try await body(name)) } catch { return .failure(error) }
+        }
+        try Task.checkCancellation()
+        return try results.map { try $0.get() }
     }
 }
 

@@ -54,6 +54,28 @@ extension ClusterClient {
         VolumeChange(try await call { try await $0.volumes.delete(volume, on: node ?? "") })
     }
 
+    /// Moves volumes to the trash, with one call for each app unless that fails.
+    ///
+    /// - Returns: The error for each volume that is left.
+    package func deleteVolumes(_ volumes: [String]) async throws -> [(volume: String, error: StellarError)] {
+        let apps: [String: [String]] = Dictionary(grouping: Set(volumes).sorted()) { VolumeID($0)?.app ?? "" }
+        let deleted: [[String]] = try await concurrently(apps.keys.sorted()) { app in
+            guard let own = apps[app]?.prefix(1000), own.count > 1 else { return [] }
+            let request: VolumeDeleteRequest = .with { ($0.name, $0.others) = (own[0], Array(own.dropFirst())) }
+            return (try? await self.call { try await $0.volumes.delete(request) })?.volumes ?? []
+        }
+        return try await concurrently(Set(volumes).subtracting(deleted.joined()).sorted()) { volume in
+            do {
+                try await self.deleteVolume(volume)
+                return nil
+            } catch let error as StellarError {
+                // The first call may have deleted it before it failed.
+                return error.code == .notFound ? nil : (volume: volume, error: error)
+            }
+        }
+        .compactMap(\.self)
+    }
+
     /// Permanently deletes a volume and its data in the trash, on all nodes or on one. This needs the `admin` role.
     ///
     /// - Throws: `StellarError` with the code `failedPrecondition`, which lists the data, unless `acceptingDataLoss` is true.

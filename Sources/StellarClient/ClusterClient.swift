@@ -28,7 +28,7 @@ public enum ClusterEndpoint: Sendable, Hashable {
         do { bytes = try FileBytes.read(path, limit: LoginFile.maximumBytes) } catch {
             throw StellarError(.invalidArgument, "cannot read the login file: \(error)")
         }
-        if let login = LoginFile(String(decoding: bytes, as: UTF8.self)) { return login }
+        if let login = LoginFile(String(decoding: TextFile(bytes).bytes, as: UTF8.self)) { return login }
         throw StellarError(
             .invalidArgument,
             "\(path) is not a login file; create one with: \(Remedy("access", "grant"))"
@@ -47,8 +47,9 @@ public enum ClusterEndpoint: Sendable, Hashable {
 
 /// A connection to a Stellar cluster. Any node answers for the whole cluster, and many tasks can share one client.
 ///
-/// A failed call throws `StellarError`. Its code is `unavailable` if the node is unreachable, `permissionDenied` if the login
-/// lacks the role, and `notFound` for an unknown name. A cancelled task throws `CancellationError`.
+/// A failed call throws `StellarError`. Its code is `unavailable` if the node is unreachable, `unauthenticated` if the login
+/// is no longer valid, `permissionDenied` if it lacks the role, and `notFound` for an unknown name. A cancelled task throws
+/// `CancellationError`.
 public struct ClusterClient: Sendable {
     /// The timeout of a query: long enough for a busy daemon, but a hung daemon cannot block a script forever.
     package static let queryTimeout = Duration.seconds(30)
@@ -65,13 +66,8 @@ public struct ClusterClient: Sendable {
     static let maximumAttempts = 3
 
     package let connection: ClusterConnection
-    private let keepsRPCErrors: Bool
 
-    /// - Parameter keepsRPCErrors: Throws `RPCError` instead of `StellarError`, for its details about TLS.
-    package init(_ connection: ClusterConnection, keepsRPCErrors: Bool = false) {
-        self.connection = connection
-        self.keepsRPCErrors = keepsRPCErrors
-    }
+    package init(_ connection: ClusterConnection) { self.connection = connection }
 
     /// Runs `body` with a client, and then closes the connection.
     ///
@@ -113,11 +109,10 @@ public struct ClusterClient: Sendable {
 
     /// Returns nil if the app does not exist.
     package func existingApp(_ name: String) async throws -> ApplicationApp? {
-        try await query { api in
-            do { return try await api.application.get(name) } catch let error as RPCError where error.code == .notFound
-            {
-                return nil
-            }
+        do {
+            return try await query { try await $0.application.get(name) }
+        } catch let error as StellarError where error.code == .notFound {
+            return nil
         }
     }
 
@@ -186,13 +181,16 @@ public struct ClusterClient: Sendable {
         return try await call(timeout: Self.queryTimeout, body)
     }
 
-    /// Makes calls once.
-    func call<Result>(timeout: Duration? = nil, _ body: (APIClient) async throws -> Result) async throws -> Result {
+    /// Makes calls once. They throw `RPCError` inside `body`, and this method turns that into `StellarError`.
+    package func call<Result>(
+        timeout: Duration? = nil,
+        _ body: (APIClient) async throws -> Result
+    ) async throws -> Result {
         do {
             return try await connection.use(options: .init(timeout: timeout)) { try await body($0) }
-        } catch let error as RPCError where !keepsRPCErrors {
+        } catch let error as RPCError {
             try Task.checkCancellation()
-            throw error.cause
+            throw error.clientError
         }
     }
 }

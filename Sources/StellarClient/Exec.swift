@@ -1,4 +1,4 @@
-import StellarAPI
+package import StellarAPI
 import StellarCore
 public import StellarPlatform
 import StellarRPC
@@ -36,6 +36,10 @@ public struct ExecCommand: Sendable {
     /// The size of the command's terminal; nil for no terminal.
     public var terminal: (columns: Int, rows: Int)?
 
+    package var copy: ReplicaExecCopy?
+    /// The deploy whose service runs in place of the ``target``.
+    var undeployed: ApplicationCreateRequest?
+
     /// Creates a command without input or a terminal.
     public init(_ arguments: [String], in target: Target) {
         self.arguments = arguments
@@ -50,6 +54,11 @@ public struct ExecCommand: Sendable {
         case .newContainer(let service):
             start.name = service
             start.separate = true
+        }
+        if let copy { start.copy = copy }
+        if let undeployed {
+            start.undeployed = undeployed
+            start.name = ""
         }
         start.command = arguments
         start.keepEntrypoint = keepsEntrypoint

@@ -1,5 +1,5 @@
 import StellarAPI
-import StellarCore
+public import StellarCore
 public import StellarPlatform
 import SwiftProtobuf
 
@@ -27,7 +27,9 @@ public struct JobRunSummary: ClusterResult {
     public var reason: String? { document["reason"].string }
     /// The node that runs it.
     public var node: String { document["node"].text }
-    /// The run's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
+    /// What started the run; nil if the cluster is newer than this client.
+    public var triggerKind: JobTrigger? { JobTrigger(rawValue: trigger) }
+    /// The ``triggerKind`` as text.
     public var trigger: String { document["trigger"].text }
     /// The number of attempts so far.
     public var attempts: Int { document["attempts"].int ?? 0 }
@@ -43,7 +45,9 @@ public struct JobRunSummary: ClusterResult {
 public struct JobSummary: ClusterResult {
     /// The job, as `APP.SERVICE`.
     public var name: String { document["name"].text }
-    /// The job's trigger: `deploy`, `schedule`, `manual` or `pre_start`.
+    /// What starts the job; nil if the cluster is newer than this client.
+    public var triggerKind: JobTrigger? { JobTrigger(rawValue: trigger) }
+    /// The ``triggerKind`` as text.
     public var trigger: String { document["trigger"].text }
     /// The schedule in cron syntax.
     public var schedule: String? { document["schedule"].string }

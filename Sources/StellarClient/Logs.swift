@@ -59,9 +59,11 @@ extension ClusterClient {
             @escaping @Sendable (APIClient.Replicas, ReplicaLogsRequest, (ReplicaLogsResponse) async throws -> Void)
             async throws -> Void
     ) async throws {
-        let request = try query.request()
+        var request = try query.request()
+        var search: LogSearch? = try LogSearch(query)
+        if let search { request.search(for: search.literals) }
         var joiner = LogLineJoiner()
-        var position = LogPosition()
+        var position = LogPosition(literals: search?.literals)
         var attempts = 0
         var wasConnected = false
         var missing: [ClusterMissingNode] = []
@@ -71,12 +73,14 @@ extension ClusterClient {
         while true {
             do {
                 attempts += 1
-                try await call { api in
+                request.follow = query.follows(at: Date())
+                try await call(timeout: request.follow ? query.timeToFollow(from: Date()) : nil) { api in
                     wasConnected = true
                     try await method(api.replicas, position.resume(request)) { response in
                         if response.live { attempts = 0 }
                         interruption = nil
-                        let records = joiner.add(position.advance(over: response, now: Date()))
+                        let lines: [ReplicaLogRecord] = joiner.add(position.advance(over: response, now: Date()))
+                        let records: [ReplicaLogRecord] = search?.add(lines, endsPast: response.live) ?? lines
                         await receive(LogBatch(records: records, missing: response.missing, isCaughtUp: response.live))
                         if !query.allowsMissingNodes { missing += response.missing }
                         isLive = isLive || response.live
@@ -88,6 +92,8 @@ extension ClusterClient {
                 throw error
             } catch {
                 try Task.checkCancellation()
+                // The nodes follow forever. After the timeout, a last request gets the lines that were still on their way.
+                if request.follow, !query.follows(at: Date()) { continue }
                 let cause = interruption ?? error
                 interruption = cause
                 guard wasConnected, attempts < Self.maximumAttempts, connection.canMove, error.mayBeNodeFailure else {
@@ -96,13 +102,20 @@ extension ClusterClient {
                 try await Task.sleep(for: .seconds(1))
             }
         }
-        await receive(LogBatch(records: joiner.finish()))
+        let unfinished: [ReplicaLogRecord] = joiner.finish()
+        let rest: [ReplicaLogRecord] = search?.add(unfinished, endsPast: true) ?? unfinished
+        await receive(LogBatch(records: rest, isCaughtUp: query.follow && !isLive))
         try missing.requireNone()
     }
 }
 
 /// Selects log lines or events.
 public struct LogQuery: Sendable, Hashable {
+    /// How long following continues after ``until``, so that the last lines have reached their files.
+    private static let untilMargin: Duration = .milliseconds(250)
+    /// A year. A call's timeout cannot express every date, and nobody waits that long.
+    private static let longestFollowSeconds: Double = 365 * 86_400
+
     /// Each is `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`. Without names, events are those of the whole cluster.
     public var names: [String]
     /// The number of past lines of each replica, or of past events of each node; nil for all.
@@ -113,7 +126,12 @@ public struct LogQuery: Sendable, Hashable {
     public var until: Date?
     /// Selects only the entries of this node.
     public var node: String?
-    /// Whether to keep waiting for new entries.
+    /// Selects only the entries whose text matches this regular expression, in the syntax of Swift's `Regex`.
+    ///
+    /// ``last`` then counts the matches of all replicas or nodes together. A search of log lines is fastest if every match
+    /// has to contain some plain ASCII text, because the nodes can then leave out the other lines.
+    public var pattern: String?
+    /// Whether to keep waiting for new entries. That ends when this machine's clock has passed ``until``.
     public var follow: Bool
     /// Whether to go on without the nodes in ``LogBatch/missingNodes``.
     ///
@@ -128,6 +146,14 @@ public struct LogQuery: Sendable, Hashable {
         self.follow = follow
     }
 
+    fileprivate func follows(at now: Date) -> Bool { follow && now < until ?? .distantFuture }
+
+    /// Returns nil if following does not end.
+    fileprivate func timeToFollow(from now: Date) -> Duration? {
+        guard let seconds = until?.timeIntervalSince(now), seconds < Self.longestFollowSeconds else { return nil }
+        return .seconds(seconds) + Self.untilMargin
+    }
+
     fileprivate func request() throws -> ReplicaLogsRequest {
         let seconds: Range<Double> = 0..<253_402_300_800
         guard last ?? 0 >= 0, [since, until].allSatisfy({ seconds.contains($0?.timeIntervalSince1970 ?? 0) }) else {
@@ -136,7 +162,6 @@ public struct LogQuery: Sendable, Hashable {
         var request = ReplicaLogsRequest()
         request.names = names
         request.node = node ?? ""
-        request.follow = follow
         if let last { request.last = UInt32(clamping: last) }
         if let since { request.since = .init(date: since) }
         if let until { request.until = .init(date: until) }
@@ -193,7 +218,7 @@ public struct ClusterEvent: ClusterResult {
     public var node: String { document["node"].text }
     /// When it happened, by the node's clock.
     public var time: Date { document["time"].time }
-    /// The values that belong to its type.
+    /// The values that belong to its type, as text. ``user``, ``replicaState`` and other members have them with their types.
     public var fields: [String: String] { document["fields"].dictionary }
     /// The rest of a sentence that starts with the subject.
     public var text: String { document["text"].text }
@@ -248,83 +273,5 @@ public struct LogStream<Element: ClusterResult>: AsyncSequence, Sendable {
             try Task.checkCancellation()
             return lines.popFirst()
         }
-    }
-}
-
-/// How far a log has been read, so that another node can continue it without gaps or repeats.
-struct LogPosition {
-    /// The time of a stream's last record, and the number of records with that time.
-    private typealias Mark = (time: Google_Protobuf_Timestamp, count: Int)
-
-    private var marks: [LogLineJoiner.Source: Mark] = [:]
-    /// What the current request is going to send again.
-    private var repeats: [LogLineJoiner.Source: Mark] = [:]
-    private var liveSince: Date?
-    /// The time of each node's newest past record.
-    private var pastEnds: [String: Date] = [:]
-    /// Whether the current request also returns the older records that the first one left out because of `last`.
-    private var isWidened = false
-
-    mutating func resume(_ first: ReplicaLogsRequest) -> ReplicaLogsRequest {
-        repeats = marks
-        guard let liveSince else { return first }
-        var request = first
-        isWidened = first.hasLast
-        request.clearLast()
-        request.since = marks.values.map(\.time).min { $0.date < $1.date } ?? .init(date: liveSince)
-        return request
-    }
-
-    /// Returns the records that are new.
-    mutating func advance(over response: ReplicaLogsResponse, now: Date) -> [ReplicaLogRecord] {
-        if response.live, liveSince == nil {
-            liveSince = now
-            pastEnds = Dictionary(marks.map { ($0.key.node, $0.value.time.date) }, uniquingKeysWith: max)
-        }
-        return response.records.filter { record in
-            let source = LogLineJoiner.Source(replica: record.replica, node: record.node, isError: record.isStderr)
-            if isWidened, marks[source] == nil, let end = pastEnds[record.node], record.time.date <= end {
-                return false
-            }
-            if let (time, count) = repeats[source] {
-                if record.time == time { repeats[source]?.count -= 1 }
-                if record.time == time ? count > 0 : record.time.date <= time.date { return false }
-                repeats[source] = nil
-            }
-            marks[source] = (record.time, marks[source].map { $0.time == record.time ? $0.count + 1 : 1 } ?? 1)
-            return true
-        }
-    }
-}
-
-/// Joins partial log records into whole lines.
-struct LogLineJoiner {
-    /// The number of bytes after which an unterminated line is returned anyway.
-    private static let longestLine = 1 << 20
-
-    fileprivate struct Source: Hashable {
-        var replica: String
-        var node: String
-        var isError: Bool
-    }
-
-    private var incomplete: [Source: ReplicaLogRecord] = [:]
-
-    /// Returns the lines that these records complete.
-    mutating func add(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
-        records.compactMap { record in
-            var line = record
-            let source = Source(replica: record.replica, node: record.node, isError: record.isStderr)
-            if let start = incomplete.removeValue(forKey: source) { line.text = start.text + record.text }
-            line.partial = false
-            guard record.partial, line.text.count < Self.longestLine else { return line }
-            incomplete[source] = line
-            return nil
-        }
-    }
-
-    /// Returns the unterminated lines.
-    mutating func finish() -> [ReplicaLogRecord] {
-        exchange(&incomplete, with: [:]).values.sorted { $0.replica < $1.replica }
     }
 }

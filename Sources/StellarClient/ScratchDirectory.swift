@@ -62,7 +62,7 @@ package enum ScratchDirectory {
     /// The paths are bytes, because a name need not be UTF-8.
     package static func merge(_ source: [UInt8], into target: [UInt8]) throws {
         func failure(_ reason: String) -> StellarError {
-            StellarError(.failedPrecondition, "cannot write \(String(decoding: target, as: UTF8.self)): \(reason)")
+            StellarError(.unknown, "cannot write \(String(decoding: target, as: UTF8.self)): \(reason)")
         }
         var existing = stat()
         if lstat(target.cString, &existing) == 0 {

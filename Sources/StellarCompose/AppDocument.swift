@@ -37,35 +37,27 @@ package struct AppDocument: Sendable {
     ) throws(ComposeError) -> [AppDocument] {
         let directory = LexicalPath.absolute(directory, in: FileManager.default.currentDirectoryPath)
         let environment = options.processVariables
-        let envFiles = options.chosenEnvFiles
         func absolute(_ path: String) -> String { path.isAbsolutePath ? path : "\(directory)/\(path)" }
-        func reader() -> ProjectReader {
-            let named = options.files.filter { $0 != "-" } + envFiles + options.allowedPaths
-            return ProjectReader(
-                allowing: named.filter { !$0.isEmpty }.map(absolute),
-                standardInput: options.standardInput,
-                pipes: options.pipes,
-                confirm: options.confirm
-            )
-        }
+        func reader() -> ProjectReader { options.reader(in: directory) }
         // Otherwise a mistyped directory would select the project of a parent.
         guard [.directory, .emptyDirectory].contains(reader().kind(of: directory)) else {
             throw ComposeError("\(directory) is not a directory")
         }
         var documents: [AppDocument] = []
         for path in options.files {
-            let bytes: [UInt8]
+            let text: TextFile
             do {
-                bytes =
+                text = TextFile(
                     try path == "-"
-                    ? options.standardInput
-                    : (options.pipes?.read ?? FileBytes.read)(absolute(path), 2 * AppFile.maximumSize)
+                        ? options.standardInput
+                        : (options.pipes?.read ?? FileBytes.read)(absolute(path), 2 * AppFile.maximumSize)
+                )
             } catch {
                 throw ComposeError("cannot read \(path): \(error)")
             }
             let document = Result { () throws(ComposeError) in
                 try AppDocument(
-                    appFile: bytes,
+                    appFile: text,
                     at: path,
                     absolute: absolute(path),
                     reader: reader(),
@@ -74,18 +66,18 @@ package struct AppDocument: Sendable {
             }
             let isNamedCompose = path.split(separator: "/").last?.contains("compose") == true
             let isCompose =
-                (try? Self.isCompose(document.get().root)) ?? (isNamedCompose || Self.isComposeStream(bytes))
+                (try? Self.isCompose(document.get().root)) ?? (isNamedCompose || Self.isComposeStream(text.bytes))
             if documents.isEmpty, isCompose { break }
             documents.append(try document.get())
         }
         guard documents.isEmpty else {
             if options.name == nil, options.profiles.isEmpty, options.envFiles.isEmpty, options.environment == nil,
-                options.site == nil
+                options.site == nil, options.projectDirectory == nil
             {
                 return documents
             }
             throw ComposeError(
-                "-p, --environment, --site, --profile and --env-file apply only to compose files, and \(options.files[0]) is an app file"
+                "-p, --environment, --site, --profile, --env-file and --project-directory apply only to compose files, and \(options.files[0]) is an app file"
             )
         }
         let files = reader()
@@ -181,19 +173,19 @@ package struct AppDocument: Sendable {
 extension AppDocument {
     /// Parses YAML or JSON. The extension decides which; without a known one, text that starts with a bracket is JSON.
     private init(
-        appFile bytes: [UInt8],
+        appFile text: TextFile,
         at path: String,
         absolute: String,
         reader: ProjectReader,
         environment: [String: String]
     ) throws(ComposeError) {
         var sources = SourceMap()
-        _ = sources.add(path == "-" ? "stdin" : path, bytes)
-        let first = bytes.first { !"\u{FEFF} \t\r\n".utf8.contains($0) }
+        _ = sources.add(path == "-" ? "stdin" : path, text.bytes)
+        let first = text.bytes.first { !" \t\n".utf8.contains($0) }
         let hasBracket = first == UInt8(ascii: "{") || first == UInt8(ascii: "[")
         let isJSON = path.hasSuffix(".json") || hasBracket && !path.hasSuffix(".yaml") && !path.hasSuffix(".yml")
         do throws(JSONSyntaxError) {
-            let limit = AppFile.maximumSize
+            let (bytes, limit): ([UInt8], Int) = (try text.validated(), AppFile.maximumSize)
             self.init(
                 root: try isJSON
                     ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
@@ -205,7 +197,7 @@ extension AppDocument {
             )
             reader.enterProject(at: directory)
         } catch {
-            throw Self.failure(AppFileErrors(error, in: bytes), in: sources)
+            throw Self.failure(AppFileErrors(error, in: text.bytes), in: sources)
         }
     }
 }

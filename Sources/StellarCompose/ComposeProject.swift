@@ -29,6 +29,10 @@ public struct ComposeProject: Sendable {
         public var variables: [String: String]?
         /// The files and directories that the project may read outside its own directory or Git repository (`--allow path=PATH`).
         public var allowedPaths: [String]
+        /// The directory that the project's relative paths start at (`--project-directory`). The default is that of the first file.
+        public var projectDirectory: String?
+        /// Whether a project that `$PWD` reaches through a symbolic link is named after that link, as in Docker Compose.
+        package var namesByLink: Bool = false
         /// The site whose variables win, and whose app the project becomes.
         package var site: String?
         /// The services that the user has named, whose profiles are enabled too.
@@ -62,11 +66,24 @@ public struct ComposeProject: Sendable {
 
         var processVariables: [String: String] { variables ?? ProcessInfo.processInfo.environment }
 
+        /// A reader that may use the paths in these options.
+        func reader(in directory: String) -> ProjectReader {
+            let named: [String] = (files.filter { $0 != "-" } + chosenEnvFiles + allowedPaths).filter { !$0.isEmpty }
+            return ProjectReader(
+                allowing: named.map { $0.isAbsolutePath ? $0 : "\(directory)/\($0)" },
+                standardInput: standardInput,
+                pipes: pipes,
+                confirm: confirm
+            )
+        }
+
         /// The loader for these options.
         func loader(in directory: String, files: any ProjectFiles) throws(ComposeError) -> ComposeLoader {
             var loader = ComposeLoader(workingDirectory: directory, environment: processVariables, files: files)
             loader.paths = self.files
             loader.projectName = remembered?.name ?? name
+            loader.projectDirectory = projectDirectory
+            loader.shellDirectory = namesByLink ? processVariables["PWD"] : nil
             loader.profiles = profiles
             loader.services = services
             loader.site = site
@@ -105,6 +122,8 @@ public struct ComposeProject: Sendable {
     package let unreadableSecrets: [Diagnostic]
     private let loaded: AppSpec
 
+    // The uploads need OpenSSL.
+    #if Libraries
     /// Loads a project. This blocks while it reads the files, and needs no network or cluster.
     ///
     /// - Parameters:
@@ -134,7 +153,7 @@ public struct ComposeProject: Sendable {
     /// Diagnostics call the file `stdin`. This blocks while it reads `.env` and the files that the text refers to.
     ///
     /// - Parameters:
-    ///   - contents: UTF-8 text of at most `AppFile.maximumSize` bytes. A compose file has a lower limit.
+    ///   - contents: Text of at most `AppFile.maximumSize` bytes. A compose file has a lower limit.
     ///   - directory: The directory that paths in the text start at. The text can read any file in it or in its Git
     ///     repository, so pass an empty directory if you do not trust the text.
     ///   - options: The name, profiles and variables to use. Its ``Options/files`` are merged after a compose file.
@@ -149,7 +168,12 @@ public struct ComposeProject: Sendable {
     /// Validates a document, and reads its files and secrets.
     package init(_ document: AppDocument) throws(ComposeError) {
         var resolved = document
-        let files = FileUploads(resolving: &resolved.root, in: document.directory, reader: document.reader)
+        let files: FileUploads = FileUploads(
+            resolving: &resolved.root,
+            in: document.directory,
+            reader: document.reader,
+            keepsLinks: document.compose != nil
+        )
         let secrets = SecretUploads(
             resolving: &resolved.root,
             in: document.directory,
@@ -178,6 +202,7 @@ public struct ComposeProject: Sendable {
         }
         for source in app.services.flatMap(\.mounts).compactMap(\.contentPath) { _ = try localPath(of: source) }
     }
+    #endif
 
     /// The app as it is submitted.
     package var spec: AppSpec {

@@ -1,3 +1,5 @@
+package import StellarCore
+
 /// A message about a place in a project's files.
 public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     /// How much a diagnostic matters.
@@ -27,6 +29,8 @@ public struct Diagnostic: Error, Sendable, Hashable, CustomStringConvertible {
     /// An offset in a ``SourceMap``.
     package var offset: Int?
     var fix: [OverrideEdit] = []
+    /// The daemon's listener that has a published port by default, if the message is about such a port.
+    package var listener: ClusterListener?
     package var isAboutMissingFile = false
     var isAboutUnsetVariable = false
 

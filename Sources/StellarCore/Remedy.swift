@@ -16,8 +16,6 @@ public struct Remedy: Sendable, Hashable, CustomStringConvertible {
     private static let opening = Array("`sctl ".utf8)
     private static let (backtick, quote) = (UInt8(ascii: "`"), UInt8(ascii: "'"))
     private static let (space, backslash) = (UInt8(ascii: " "), UInt8(ascii: "\\"))
-    /// The bytes that mean nothing to a shell.
-    private static let plain = Set("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_".utf8)
 
     /// Creates a remedy. Backticks and control characters in an argument are replaced with `?`.
     public init(arguments: [String]) {
@@ -33,13 +31,7 @@ public struct Remedy: Sendable, Hashable, CustomStringConvertible {
 
     /// Returns the command for a shell, with `options` before the arguments.
     public func commandLine(options: [String] = []) -> String {
-        "sctl " + (options + arguments).map(Self.shellWord).joined(separator: " ")
-    }
-
-    /// Quotes a word if a shell would interpret it.
-    package static func shellWord(_ word: String) -> String {
-        guard word.isEmpty || !word.utf8.allSatisfy(plain.contains) else { return word }
-        return "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+        "sctl " + (options + arguments).map(\.shellWord).joined(separator: " ")
     }
 
     /// The form that messages contain.

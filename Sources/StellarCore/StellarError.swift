@@ -47,6 +47,17 @@ public struct StellarError: Error, Sendable, Hashable, Codable, CustomStringConv
     package var remoteNode: String?
     /// The `errno` of the file operation that failed, if that is the cause.
     package var errorNumber: Int32?
+    /// How the caller's own connection failed; nil for any other error, such as one that a daemon has reported.
+    package var connectionFailure: ConnectionFailure?
+    /// The first few fields of an app that a daemon has refused as invalid.
+    package var invalidFields: [AppFileError] = []
+    /// The daemon's own listeners whose ports a refused app publishes.
+    package var listeners: Set<ClusterListener> = []
+
+    /// The details of a failed call are not encoded.
+    private enum CodingKeys: String, CodingKey {
+        case code, message, list, remoteNode, errorNumber
+    }
 
     /// Creates an error.
     public init(_ code: Code, _ message: String) {

@@ -112,7 +112,7 @@ extension ContainerNetwork {
         case .missing, .empty:
             break
         }
-        let subnet = try requireSubnet()
+        let subnet = try setup.requireSubnet()
         let bridge = bridge(subnet)
         // The bridge or its address may have been removed since the last attach.
         try await noting { try await bridge.ensure() }
@@ -131,7 +131,7 @@ extension ContainerNetwork {
         try await markPort(in: result, with: address.address)
         try await route(id, through: subnet)
         try await keep(setMACAddress(for: address.address, in: path, result: text), of: id)
-        await ipv6?.connect(address.address, namespace: path)
+        await firewall.ipv6?.connect(address.address, namespace: path)
         return attachment(id, address)
     }
 

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 
 @testable import StellarOrchestrator
 @testable import StellarState
@@ -13,7 +14,7 @@ extension CommandRunner {
         secrets: SecretInput = SecretInput(),
         backsUp: Bool? = nil,
         commit: GitCommit? = nil,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws -> AppVersion.Write? {
         var request = ChangeRequest(command, by: Requester(role: .admin))
         request.files = files

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarStore
 import StellarTestKit
@@ -347,10 +348,13 @@ final class FakeNodes: Sendable {
 
 /// The lines of a command's progress.
 final class ProgressLog: Sendable {
-    private let lines = Mutex<[SlotProgress]>([])
+    private let lines = Mutex<[CommandProgress]>([])
 
-    var report: @Sendable (SlotProgress) -> Void { { line in self.lines.withLock { $0.append(line) } } }
-    var all: [SlotProgress] { lines.withLock { $0 } }
+    var report: CommandProgressHandler { { line in self.lines.withLock { $0.append(line) } } }
+    /// The lines about replicas.
+    var all: [SlotProgress] { lines.withLock { $0.compactMap(\.ofReplica) } }
+    /// The other lines.
+    var findings: [CommandProgress] { lines.withLock { $0.filter { $0.ofReplica == nil } } }
 
     /// The last state of each replica.
     var last: [String: SlotState] {

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarSystem
 import StellarTestKit
@@ -29,6 +30,7 @@ struct FakePeers: OrchestratorEnvironment, ClusterBackend, LeaseBackend {
     func conflicts(with ports: [PublishedPort], on nodes: Set<String>) -> [PortConflict] { [] }
     func firewalled(_ ports: [PublishedPort], on nodes: Set<String>) -> [String: Set<String>] { [:] }
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
+    func memory(of replicas: [ContainerID], on nodes: [NodeView]) -> [String: NodeMemory] { [:] }
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) -> Int? { 200 }
     func confirmRoutes(of desired: DesiredApp, on nodes: [NodeView]) -> [String: StellarError] {
         steps.continuation.yield("routes")

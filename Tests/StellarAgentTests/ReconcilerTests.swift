@@ -1,7 +1,9 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarStore
+import StellarSystem
 import StellarTestKit
 import Synchronization
 import Testing
@@ -23,7 +25,8 @@ struct ReconcilerTests {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 let states = Mutex<[String: [SlotState]]>([:])
-                try await daemon.apps.create(app) { progress in
+                try await daemon.apps.create(app) { event in
+                    guard let progress = event.ofReplica else { return }
                     states.withLock { $0[progress.id.description, default: []].append(progress.state) }
                 }
                 #expect(node.host.running == ids)
@@ -139,7 +142,8 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 let logs = Mutex<[[String]]>([])
                 let error = await #expect(throws: AppError.self) {
-                    try await daemon.apps.create(app) { progress in
+                    try await daemon.apps.create(app) { event in
+                        guard let progress = event.ofReplica else { return }
                         if progress.state == .failed { logs.withLock { $0.append(progress.log) } }
                     }
                 }

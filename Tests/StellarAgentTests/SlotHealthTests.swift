@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import Testing
 
 @testable import StellarAgent

@@ -1,5 +1,6 @@
 import SeededRandom
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarTestKit
 import Testing

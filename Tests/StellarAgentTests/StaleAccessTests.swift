@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Testing

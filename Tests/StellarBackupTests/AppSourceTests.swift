@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarBackup
+@testable import StellarPlanning
 
 struct AppSourceTests {
     /// Combines backups, newest first, that have these volumes. A volume's snapshot is named after its backup.

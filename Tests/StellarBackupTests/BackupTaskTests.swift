@@ -8,7 +8,7 @@ struct BackupTaskTests {
         #expect(
             kinds == [
                 "TestLocation", "RemoveStaleLocks", "SaveVolumes", "SaveDump", "SaveImages", "RestoreData",
-                "TestHostPaths", "SaveHostPath", "SaveHostMounts", "RestoreHostMounts",
+                "TestHostPaths", "SaveHostPath", "SaveHostMounts", "RestoreHostMounts", "DownloadAndSave",
             ]
         )
     }

@@ -1,6 +1,6 @@
 import FoundationEssentials
 import StellarCore
-import StellarState
+import StellarPlanning
 import StellarTestKit
 import Testing
 

@@ -74,6 +74,7 @@ struct ResticRepositoryTests {
                 try await bench.shell("rm -r source; mv old source")
                 try disk.fill()
                 await expectResticError(.resourceExhausted, "full") { try await repository.testWriting() }
+                await expectResticError(.resourceExhausted, "full") { try await repository.listingForWriter() }
                 try await bench.expectRestores(saved.snapshot, from: repository)
                 try await MemoryDisk.with(at: "\(bench.directory)/small", kibibytes: 100) { small in
                     await expectResticError(.resourceExhausted, "full") {
@@ -139,11 +140,13 @@ struct ResticRepositoryTests {
             let prune = Task { try await repository.forget([], prune: true) }
             defer { prune.cancel() }
             try await bench.waitForLock()
+            await expectResticError(.aborted, "locked") { try await repository.listingForWriter() }
             prune.cancel()
             await #expect(throws: CancellationError.self) { try await prune.value }
             try await bench.shell("rm \(pipe)")
             try await bench.expectRestores(saved.snapshot, from: repository)
             try await repository.forget([bench.save(to: repository).snapshot], prune: true)
+            try await expectEqual(repository.listingForWriter().snapshots, repository.snapshots())
             try await expectEqual(repository.snapshots().map { $0.id.starts(with: saved.snapshot) }, [true])
             try await repository.check(part: 1, of: 1) { _, _ in }
         }

@@ -6,6 +6,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarBackup
+@testable import StellarPlanning
 
 @Suite struct RestorePlanTests {
     private static let dump = #""backup": {"dump": "save", "restore": ["load"]}"#

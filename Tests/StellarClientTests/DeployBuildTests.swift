@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarAPI
 import StellarClient
 import StellarCompose
@@ -9,7 +10,7 @@ import SwiftProtobuf
 import Synchronization
 import Testing
 
-@testable import StellarCLI
+@testable import ClientFakes
 
 @Suite(.timeLimit(.minutes(5)))
 struct DeployBuildTests {
@@ -46,7 +47,8 @@ struct DeployBuildTests {
             try await ChildProcess.check("mkdir", ["\(parent)/sctl-unrelated"])
             try ScratchDirectory.with(in: parent) { directory in
                 // The copy has no lock, like the directory of a killed process.
-                _ = try Program("cp").run(["-rT", "\(directory)/..", "\(parent)/sctl-killed"])
+                let locked = URL(filePath: directory).deletingLastPathComponent()
+                try FileManager.default.copyItem(at: locked, to: URL(filePath: "\(parent)/sctl-killed"))
                 ScratchDirectory.removeAbandoned(in: parent)
                 try TemporaryDirectory.write("still in use".utf8, to: "\(directory)/file")
             }
@@ -69,15 +71,12 @@ struct DeployBuildTests {
             try await TemporaryDirectory.with { directory in
                 let file = "{name: shop, services: {web: {build: ., volumes: ['./uploads:/uploads']}}}"
                 try TemporaryDirectory.write(file.utf8, to: "\(directory)/compose.yaml")
-                let status = await Transcript().sctl(
-                    "-a",
-                    address,
-                    "deploy",
-                    "-f",
-                    "\(directory)/compose.yaml",
-                    "--no-build"
-                )
-                #expect(status == .notFound)
+                let error = await #expect(throws: StellarError.self) {
+                    try await ClusterClient.withClient(to: .address(address)) { client in
+                        try await client.deploy(ComposeProject(directory: directory), options: .init(builder: nil))
+                    }
+                }
+                #expect(error?.code == .notFound)
                 #expect(!daemon.requests.contains { $0.hasPrefix("Create") }, "\(daemon.requests)")
             }
         }

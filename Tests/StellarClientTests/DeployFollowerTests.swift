@@ -7,6 +7,7 @@ import SwiftProtobuf
 import Synchronization
 import Testing
 
+@testable import ClientFakes
 @testable import StellarClient
 
 /// The node fails while it deploys version 2.
@@ -22,7 +23,17 @@ struct DeployFollowerTests {
         var isWaiting = false
         var replica = "running"
         var node = "alive"
-        var addsPassword = false
+        /// The endpoint that the deploy gives the app, which has been served at shop.example.com without a password.
+        var host = "shop.example.com"
+        var hasPassword = false
+
+        var spec: App {
+            var http = Endpoint.HTTP()
+            if hasPassword { http.users = ["me": "hash"] }
+            var service = Service(name: "web", image: "web")
+            service.endpoints = [Endpoint(service: "http", protocol: .http, host: host, port: 80, http: http)]
+            return App(name: "shop", services: [service])
+        }
 
         var versions: [ApplicationVersion] {
             history.enumerated().reversed().map { index, id in
@@ -54,7 +65,9 @@ struct DeployFollowerTests {
 
     @Test(arguments: [
         Ending(outcome: "version 2"),
-        Ending(outcome: "waiting_for_node", addsPassword: true),
+        Ending(outcome: "version 2", host: "store.example.com"),
+        Ending(outcome: "waiting_for_node", hasPassword: true),
+        Ending(outcome: "waiting_for_node", host: "shop.internal"),
         Ending(outcome: "rolled_back", current: 1, failure: .rolledBack),
         Ending(outcome: "stopped", failure: .stopped, node: "dead"),
         Ending(outcome: "waiting_for_node", isWaiting: true, node: "dead"),
@@ -74,13 +87,13 @@ struct DeployFollowerTests {
                     throw RPCError(.unavailable, "lost")
                 },
                 daemon.unary(StellarMethods.Application.history) { (_: ApplicationHistoryRequest) in
-                    let state = daemon.calls(of: "Get") == 0 ? Ending(outcome: "") : ending
+                    let state = daemon.statusQueries == 0 ? Ending(outcome: "") : ending
                     return ApplicationHistoryResponse.with { $0.versions = state.versions }
                 },
                 daemon.unary(StellarMethods.Application.get) { (_: ApplicationGetRequest) in
                     var response = ApplicationGetResponse()
-                    response.application =
-                        daemon.calls(of: "Get") < 3 ? .with { $0.updating = true } : ending.app
+                    response.application = daemon.statusQueries < 3 ? .with { $0.updating = true } : ending.app
+                    response.application.definition = ApplicationCreateRequest(AppSpec(Ending(outcome: "").spec))
                     return response
                 },
             ]
@@ -88,12 +101,9 @@ struct DeployFollowerTests {
             let outcome: String
             do {
                 let result = try await ClusterClient.withClient(to: .address(address)) { client in
-                    let follower = DeployFollower(
-                        client: client,
-                        app: "shop",
-                        clock: SkippingClock(),
-                        mayRestrictAccess: ending.addsPassword
-                    )
+                    let options = DeployOptions(acceptedRisks: [.removedHost])
+                    let follower = try await client.prepare(app: ending.spec, options: options)
+                        .follower(clock: SkippingClock())
                     return try await follower.run(ApplicationCreateRequest()) { _ in }
                 }
                 outcome = "version \(result.version)"
@@ -105,7 +115,7 @@ struct DeployFollowerTests {
             #expect(outcome == ending.outcome)
             // Two queries find the update running. An outcome that may change is then queried each second, for 30 seconds.
             let queries = ["lost", "waiting_for_node"].contains(ending.outcome) ? 33 : 3
-            #expect(daemon.calls(of: "Create") == 1 && daemon.calls(of: "Get") == queries, "\(daemon.requests)")
+            #expect(daemon.calls(of: "Create") == 1 && daemon.statusQueries == queries, "\(daemon.requests)")
         }
     }
 }
@@ -122,4 +132,7 @@ private final class SkippingClock: Clock {
 
 extension ScriptedDaemon {
     fileprivate func calls(of method: String) -> Int { requests.count { $0.hasPrefix(method) } }
+
+    /// Not counting the one that prepares the deploy.
+    fileprivate var statusQueries: Int { calls(of: "Get") - 1 }
 }

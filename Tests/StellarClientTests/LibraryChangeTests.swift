@@ -6,6 +6,8 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
+
 /// The safeguards that sctl has as questions also protect a program.
 struct LibraryChangeTests {
     @Test func aLabelThatExposesAPortNeedsConsent() async throws {

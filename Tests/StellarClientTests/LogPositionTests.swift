@@ -18,6 +18,24 @@ import Testing
         #expect(resumed.map(\.time.seconds) == [4])
     }
 
+    @Test func aResumedLogKeepsAStartThatIsStillToCome() {
+        var position = LogPosition()
+        _ = position.advance(over: .with { $0.live = true }, now: Date(timeIntervalSince1970: 5))
+        #expect(position.resume(.with { $0.since.seconds = 9 }).since.seconds == 9)
+    }
+
+    /// The first node leaves out the lines that do not match, and the second one does not.
+    @Test func aResumedSearchHasEachMatchOnce() {
+        func response(_ lines: String...) -> ReplicaLogsResponse {
+            .with { $0.records = lines.map { line in .with { ($0.text, $0.time.seconds) = (Data(line.utf8), 1) } } }
+        }
+        var position = LogPosition(literals: LogLiterals(requiredBy: "a"))
+        _ = position.advance(over: response("a1", "a2"), now: Date())
+        _ = position.resume(ReplicaLogsRequest())
+        let resumed = position.advance(over: response("b", "a1", "b", "a2", "a3"), now: Date())
+        #expect(resumed == response("a3").records)
+    }
+
     @Test(arguments: 0...5) func aResumedLogHasEachLineOnce(cut: Int) {
         let lines: [(String, Int64)] = [("a.b.0", 1), ("a.b.1", 2), ("a.b.0", 3), ("a.b.0", 3), ("a.b.1", 4)]
         let records = lines.map { name, time in ReplicaLogRecord.with { ($0.replica, $0.time.seconds) = (name, time) } }

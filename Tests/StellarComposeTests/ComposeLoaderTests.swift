@@ -30,6 +30,14 @@ import Testing
         try expect(fixture.load(), toEqual: fixture.expected)
     }
 
+    @Test func anIncludedProjectGetsItsOwnVariablesInStepsAndConfigs() throws {
+        let included = "services: {db: {pre_start: [{environment: [TOKEN]}]}}\nconfigs: {site: {environment: TOKEN}}"
+        try expect(
+            load("include: [db/compose.yaml]", others: ["db/compose.yaml": included, "db/.env": "TOKEN=abc"]),
+            toEqual: "services: {db: {pre_start: [{environment: {TOKEN: abc}}]}}\nconfigs: {site: {content: abc}}"
+        )
+    }
+
     @Test func keepsWhatComposeRewritesOrRefuses() throws {
         let project = load(
             """

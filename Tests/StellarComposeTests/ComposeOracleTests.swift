@@ -5,19 +5,10 @@ import Testing
 
 @testable import StellarCompose
 
-/// Compares the loader with `docker-compose config --format json`, on the fixtures and on every compose file under the
-/// directory in `STELLAR_COMPOSE_CORPUS`.
+/// Compares ``MergedProject`` with `docker-compose config --format json`: on the fixtures, on generated projects, and on every
+/// compose file under the directory in `STELLAR_COMPOSE_CORPUS`. ``Comparison`` removes the differences that `json` documents.
 ///
-/// These differences are intended, and ``Comparison`` removes them:
-/// - Numbers in `environment` and `labels` stay as written. Compose turns `1.10` into `1.1`, and `022` into `18`.
-/// - Sizes, durations, file modes and other scalars stay as written, because the translator parses them.
-/// - Paths stay relative, `$` is not escaped, and a port range stays one entry.
-/// - The target of a secret or a config is always an absolute path.
-/// - Extensions, `version`, unused resources and empty or default values are kept.
-/// - The default network, Dockerfile and port mode, and the full names of resources are not added.
-/// - Unset variables, `profiles` and optional dependencies on inactive services are removed.
-///
-/// These differences would show up in the comparison, but are also intended:
+/// These differences would show up in the comparison, but are intended:
 /// - Unknown keys, undeclared volumes and line breaks in `${NAME:-default}` are accepted.
 /// - A command with a shell operator is an error. Compose silently cuts it off there.
 /// - Remote files in `include` and `extends` are an error.
@@ -33,18 +24,18 @@ import Testing
 )
 struct ComposeOracleTests {
     @Test(arguments: LoaderFixture.all) func agrees(on fixture: LoaderFixture) async throws {
-        try await TemporaryDirectory.with { directory in
-            for (name, text) in fixture.files {
-                let path = "\(directory)/\(name)"
-                try FileManager.default.createDirectory(
-                    atPath: LexicalPath.parent(of: path),
-                    withIntermediateDirectories: true
-                )
-                try TemporaryDirectory.write(text.utf8, to: path)
-            }
-            let isAccepted = try await compare(fixture, in: directory)
-            #expect(isAccepted)
+        try await expectEqual(compareOnDisk(fixture), true)
+    }
+
+    /// `STELLAR_COMPOSE_SEEDS` sets the number of projects.
+    @Test func agreesOnGeneratedProjects() async throws {
+        let count = variable("STELLAR_COMPOSE_SEEDS").flatMap { UInt64($0) } ?? 80
+        var accepted: UInt64 = 0
+        for seed in 1...count {
+            var generator = ProjectGenerator(seed: seed)
+            if try await compareOnDisk(generator.project()) { accepted += 1 }
         }
+        #expect(accepted > count * 3 / 4)
     }
 
     @Test(.enabled(if: variable("STELLAR_COMPOSE_CORPUS") != nil, "needs STELLAR_COMPOSE_CORPUS"))
@@ -64,29 +55,56 @@ struct ComposeOracleTests {
         #expect(accepted > 0)
     }
 
+    private func compareOnDisk(_ fixture: LoaderFixture) async throws -> Bool {
+        try await TemporaryDirectory.with { top in
+            for (name, text) in fixture.files {
+                let path = "\(top)/project/\(name)"
+                try FileManager.default.createDirectory(
+                    atPath: LexicalPath.parent(of: path),
+                    withIntermediateDirectories: true
+                )
+                try TemporaryDirectory.write(text.utf8, to: path)
+            }
+            for (name, target) in fixture.links {
+                try FileManager.default.createSymbolicLink(
+                    atPath: "\(top)/project/\(name)",
+                    withDestinationPath: target
+                )
+            }
+            return try await compare(fixture, in: "\(top)/project")
+        }
+    }
+
     /// Compares the results, and returns whether Compose accepts the project.
     private func compare(_ fixture: LoaderFixture, in directory: String) async throws -> Bool {
         let program = try await ChildProcess.check("sh", ["-c", "command -v docker-compose"]).dropLast()
         var arguments = ["-i", "-C", directory] + fixture.variables.map { "\($0)=\($1)" } + [String(program)]
         for (option, values) in [
             ("-f", fixture.paths), ("--env-file", fixture.envFiles), ("--profile", fixture.profiles),
+            ("--project-directory", [fixture.projectDirectory].compactMap(\.self)),
         ] {
             arguments += values.flatMap { [option, $0] }
         }
         let result = try await ChildProcess.run("env", arguments + ["config", "--format", "json"])
-        let project = fixture.load(in: directory, from: DiskFiles())
-        let errors = project.diagnostics.filter { $0.severity == .error }.map(\.message)
+        var options = ComposeProject.Options(
+            files: fixture.paths,
+            profiles: fixture.profiles,
+            envFiles: fixture.envFiles
+        )
+        (options.variables, options.allowedPaths) = (fixture.variables, ["/"])
+        options.projectDirectory = fixture.projectDirectory
+        let project = Result { try MergedProject(directory: directory, options: options) }
+        let subject: Comment = "\(fixture.testDescription): \(result.errors)\n\(fixture.listing)"
         guard result.status == 0 else {
             let isLeniency = ["undefined volume", "validating "].contains { result.errors.contains($0) }
-            #expect(!errors.isEmpty || isLeniency, "\(fixture.testDescription): \(result.errors)")
+            #expect((try? project.get()) == nil || isLeniency, subject)
             return false
         }
-        let comparison = Comparison(
-            project: project,
-            oracle: try JSONReader.read(Array(result.output.utf8), maximumSize: .max)
-        )
-        let problems = errors + comparison.problems
-        #expect(problems.isEmpty, "\(fixture.testDescription)")
+        let problems: [String]
+        do { problems = try Comparison.problems(of: project.get().json, against: result.output) } catch {
+            problems = ["\(error)"]
+        }
+        #expect(problems == [], subject)
         return true
     }
 }
@@ -95,75 +113,47 @@ private func variable(_ name: String) -> String? {
     ProcessInfo.processInfo.environment[name]
 }
 
-private struct DiskFiles: ProjectFiles {
-    func kind(of path: String) -> ProjectFileKind? {
-        guard FileManager.default.fileExists(atPath: path) else { return nil }
-        return (try? FileManager.default.contentsOfDirectory(atPath: path)) == nil ? .file : .directory
-    }
-
-    func read(_ path: String, limit: Int) throws -> [UInt8] {
-        Array(try Data(contentsOf: URL(filePath: path)))
-    }
-}
-
-/// Brings the loader's result and Compose's into the same form.
-private struct Comparison {
-    let project: ComposeModel
-    let oracle: JSONNode
-
-    var problems: [String] {
-        var root = project.root
-        root[key: "name"] = root.with(.string(project.name))
-        var actual = leaves(of: root, isOracle: false)
-        let expected = leaves(of: oracle, isOracle: true)
-        for (path, text) in actual {
-            if let other = expected[path] {
-                if text != other, isSameValue(text, as: other, at: path) { actual[path] = other }
-            } else if isOmitted(text, at: path) {
-                actual[path] = nil
+private enum Comparison {
+    static func problems(of actual: String, against oracle: String) throws -> [String] {
+        let expected = try leaves(of: oracle.replacing("$$", with: "$"))
+        var found = try leaves(of: actual)
+        for (path, text) in found {
+            if isFreeForm(path), let other = expected[path], let value = number(text), value == number(other) {
+                found[path] = other
             }
+            if path[0] == "configs", path.last == "content", expected[path] == nil { found[path] = nil }
         }
-        return differences(
-            actual: actual,
-            expected: expected.filter { actual[$0.key] != nil || !isAdded($0.value, at: $0.key) }
-        )
+        return differences(actual: found, expected: expected)
     }
 
-    private func leaves(of root: JSONNode, isOracle: Bool) -> [[String]: String] {
-        var root = root
+    private static func leaves(of json: String) throws -> [[String]: String] {
+        var root = try JSONReader.read(Array(json.utf8), maximumSize: .max)
         root[key: "services"] = Located(root, path: "")["services"]?.mapMembers { $1.mapMembers(comparable) }
-        func unescaped(_ text: String) -> String {
-            isOracle && text.utf8.contains(0x24) ? text.replacing("$$", with: "$") : text
+        return root.leaves().filter { path, value in
+            let isEmpty = [.bool(false), .number("0"), .string(""), .string("0")].contains(value)
+            return isFreeForm(path) || !isEmpty && !path.contains { $0.hasPrefix("x-") }
         }
-        let leaves = root.leaves().compactMapValues { JSONNode($0).scalarText }
-            .filter { path, _ in path[0] != "version" && (isFreeForm(path) || !path.contains { $0.hasPrefix("x-") }) }
-        return Dictionary(uniqueKeysWithValues: leaves.map { ($0.map(unescaped), unescaped($1)) })
+        .compactMapValues { value in
+            if case .string(let text) = value { "\"\(text)" } else { JSONNode(value).scalarText }
+        }
     }
 
-    private func isFreeForm(_ path: [String]) -> Bool {
+    private static func isFreeForm(_ path: [String]) -> Bool {
         path[0] == "services"
             && path.dropLast().last.map(["environment", "labels", "args", "command"].contains) == true
     }
 
-    private func comparable(key: String, _ value: Located) -> JSONNode? {
+    private static func comparable(key: String, _ value: Located) -> JSONNode? {
         switch key {
-        case "ports": return value.node.with(.array(value.items.flatMap { singlePorts($0.node) }))
+        // Compose prints these from a map.
         case "extra_hosts":
             return value.node.with(.array(value.items.map(\.node).sorted { $0.scalarText ?? "" < $1.scalarText ?? "" }))
+        case "build", "deploy", "placement": return value.mapMembers(comparable)
+        // Compose keeps the duplicates that a merge makes here.
+        case "cache_from", "constraints":
+            return value.node.with(.array(Merge.unique(value.items.map(\.node), by: \.scalarText)))
         case "networks":
-            return value.mapMembers {
-                $0 == "default" ? $1.node : $1.node.with(members: ["joined": .bool(true), "as": $1.node.value])
-            }
-        case "devices":
-            return value.mapItems { device in
-                let parts = ["source", "target", "permissions"].compactMap { device.node[key: $0]?.scalarText }
-                return parts.isEmpty ? device.node : device.node.with(.string(parts.joined(separator: ":")))
-            }
-        case "depends_on":
-            return value.mapMembers {
-                project.root[key: "services"]?[key: $0] == nil && $1["required"]?.node.value == .bool(false)
-                    ? nil : $1.node
-            }
+            return value.mapMembers { $1.node.with(members: ["joined": .bool(true), "as": $1.node.value]) }
         case "secrets", "configs":
             return value.mapItems { grant in
                 var node = grant.node
@@ -173,68 +163,14 @@ private struct Comparison {
                 )
                 return node
             }
-        case "profiles": return nil
         default: return value.node
         }
     }
 
-    private func singlePorts(_ port: JSONNode) -> [JSONNode] {
-        func bounds(_ key: String) -> [Int] {
-            port[key: key]?.scalarText?.split(separator: "-").compactMap { Int($0) } ?? []
-        }
-        guard bounds("target").count == 2 else { return [port] }
-        return (0...bounds("target")[1] - bounds("target")[0]).map { index in
-            var single = port
-            for key in ["target", "published"] {
-                single[key: key] = bounds(key).first.map { JSONNode(.number("\($0 + index)")) }
-            }
-            return single
-        }
-    }
-
-    private func isSameValue(_ text: String, as other: String, at path: [String]) -> Bool {
-        if let number = Self.number(text), number == Self.number(other) { return true }
-        if isFreeForm(path) { return false }
-        let key = path[path.count - 1]
-        if ["source", "file", "context"].contains(key) {
-            return LexicalPath.absolute(text, in: project.directory) == LexicalPath.absolute(other, in: "/")
-        }
-        if ["interval", "timeout", "period", "delay", "window", "monitor"].contains(where: key.hasSuffix) {
-            return Self.quantity(text, units: Self.seconds) == Self.quantity(other, units: Self.seconds)
-        }
-        if key.hasPrefix("mem") || key.hasSuffix("size") {
-            return Self.quantity(text, units: Self.bytes) == Double(other)
-        }
-        return other == "true" && ["yes", "on", "y", "true"].contains(text.lowercased())
-    }
-
-    /// Whether Compose leaves the value out: a zero value, a default, or a resource that no service uses.
-    private func isOmitted(_ text: String, at path: [String]) -> Bool {
-        if isFreeForm(path) { return false }
-        if path[0] != "services", path.count > 2, oracle[key: path[0]]?[key: path[1]] == nil { return true }
-        return path.last == "create_host_path" ? text == "true" : ["", "0", "false", "no"].contains(text)
-    }
-
-    /// Whether Compose adds the value by itself.
-    private func isAdded(_ text: String, at path: [String]) -> Bool {
-        if path[0] != "services" { return path.count == 3 && path[2] == "name" && text.hasSuffix(path[1]) }
-        return path.suffix(2) == ["build", "dockerfile"] && text == "Dockerfile"
-            || path.count == 5 && path[2] == "ports" && path[4] == "mode" && text == "ingress"
-            || path.count == 5 && path[2] == "depends_on" && path[4] == "restart"
-    }
-
-    private static let seconds = ["ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "": 1]
-    private static let bytes = [
-        "": 1, "b": 1, "k": 0x1p10, "kb": 0x1p10, "m": 0x1p20, "mb": 0x1p20, "g": 0x1p30, "gb": 0x1p30,
-    ]
-
-    private static func quantity(_ text: String, units: [String: Double]) -> Double {
-        text.lowercased().matches(of: /([0-9.]+) ?([a-z]*)/)
-            .reduce(0) { $0 + (Double($1.1) ?? .nan) * (units[String($1.2)] ?? .nan) }
-    }
-
-    /// A number as YAML 1.1 reads it.
-    private static func number(_ text: String) -> Double? {
-        text.hasPrefix("0") ? Int(text, radix: 8).map(Double.init) ?? Double(text) : Double(text.filter { $0 != "_" })
+    /// A quoted number as YAML 1.1 reads it.
+    private static func number(_ quoted: String) -> Double? {
+        let text = String(quoted.dropFirst())
+        return text.hasPrefix("0")
+            ? Int(text, radix: 8).map(Double.init) ?? Double(text) : Double(text.filter { $0 != "_" })
     }
 }

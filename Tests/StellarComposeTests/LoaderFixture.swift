@@ -13,6 +13,14 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
     var profiles: [String] = []
     /// The loaded document, as YAML.
     var expected = ""
+    var projectDirectory: String?
+    /// The target of each symbolic link.
+    var links: [String: String] = [:]
+
+    var listing: String {
+        "\(environment) -f \(paths) --env-file \(envFiles) --profile \(profiles) \(projectDirectory ?? "") \(links)\n"
+            + files.sorted { $0.key < $1.key }.map { "# \($0)\n\($1)\n" }.joined()
+    }
 
     func load(in directory: String, from files: any ProjectFiles) -> ComposeModel {
         var loader = ComposeLoader(workingDirectory: directory, environment: variables, files: files)
@@ -30,7 +38,10 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
 
     var variables: [String: String] { environment.merging(["HOME": "/home/user"]) { own, _ in own } }
 
-    static let all = [interpolation, envFileSyntax, shortSyntaxes, overrides, options, extendsAndInclude]
+    static let all = [
+        interpolation, envFileSyntax, shortSyntaxes, overrides, options, extendsAndInclude, includedVariables,
+        pathSeparator,
+    ]
 
     static let interpolation = LoaderFixture(
         testDescription: "interpolation",
@@ -263,6 +274,31 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
         expected: #"services: {web: {image: "a:2", environment: {A: "1"}}, debug: {image: x}}"#
     )
 
+    static let includedVariables = LoaderFixture(
+        testDescription: "the variables of an included project",
+        files: [
+            "compose.yaml": "include: [db/compose.yaml]\nservices: {web: {image: x, environment: [TOKEN, SHARED]}}",
+            ".env": "SHARED=top",
+            "db/.env": "TOKEN=abc\nSHARED=db",
+            "db/compose.yaml": "services: {db: {image: x, environment: [TOKEN, SHARED, UNSET]}}",
+        ],
+        expected: """
+            services:
+              web: {image: x, environment: {SHARED: top}}
+              db: {image: x, environment: {TOKEN: abc, SHARED: top}}
+            """
+    )
+
+    static let pathSeparator = LoaderFixture(
+        testDescription: "COMPOSE_PATH_SEPARATOR",
+        files: [
+            ".env": "COMPOSE_PATH_SEPARATOR=;\nCOMPOSE_FILE=first.yaml;second.yaml",
+            "first.yaml": "services: {web: {image: x}}",
+            "second.yaml": "services: {web: {user: app}}",
+        ],
+        expected: "services: {web: {image: x, user: app}}"
+    )
+
     static let extendsAndInclude = LoaderFixture(
         testDescription: "extends and include",
         files: [
@@ -279,13 +315,15 @@ struct LoaderFixture: Sendable, CustomTestStringConvertible {
             """,
             "lib/base.env": "A=base",
             "db/.env": "TAG=17",
-            "db/compose.yaml": "services: {db: {image: 'postgres:$TAG', volumes: ['./init:/init']}}",
+            "db/compose.yaml":
+                "services: {db: {image: 'postgres:$TAG', build: {target: t}, volumes: ['./init:/init']}}",
         ],
         expected: """
             services:
               web: {image: x, user: app, environment: {A: base, B: web}}
               worker: {image: x, command: [work], environment: {A: base, B: web}}
-              db: {image: "postgres:17", volumes: [{type: bind, source: ./db/init, target: /init, bind: {create_host_path: true}}]}
+              db: {image: "postgres:17", build: {target: t, context: ./db},
+                volumes: [{type: bind, source: ./db/init, target: /init, bind: {create_host_path: true}}]}
             """
     )
 }

@@ -27,6 +27,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("", "./public/storage:/s:ro", true), (":ro", "./public/storage:/s", true),
+        (":ro", "./public/storage:/s:ro", false), ("", "./storage:/s", false),
+    ])
+    func aLinkIntoAnotherMountGetsNoCopyOfItsOwn(mode: String, mount: String, isRefused: Bool) async throws {
+        try await TemporaryDirectory.with { directory in
+            let script = "cd $0; mkdir -p public storage/app; touch storage/app/a; ln -s ../storage/app public/storage"
+            try await ChildProcess.check("sh", ["-ec", script, directory])
+            let text =
+                "{name: a, services: {app: {image: a, volumes: ['.:/www\(mode)']}, web: {image: a, volumes: ['\(mount)']}}}"
+            var message = ""
+            do { _ = try ComposeProject(contents: Array(text.utf8), directory: directory) } catch {
+                message = "\(error)"
+            }
+            #expect(isRefused ? message.contains("mount ./storage/app instead") : message.isEmpty, "\(message)")
+        }
+    }
+
     @Test(arguments: ["name: a\nservices:\n  - name: b\n    imag: c\n", "name: a\nservices:\n  b:\n    imag: c\n"])
     func errorsHaveALine(text: String) throws {
         let error = try #require(throws: ComposeError.self) { try ComposeProject(contents: Array(text.utf8)) }

@@ -66,6 +66,9 @@ struct TranslationTests {
         ),
         ("ports: ['8000-8010:80'], devices: ['/dev/a:rw']", #""ports": ["8000:80"], "devices": ["/dev/a:/dev/a:rw"]"#),
         ("volumes_from: [], dns: '', platform: amd64, pull_policy: build", #""init": false"#),
+        ("entrypoint: []", #""process": {"skip_entrypoint": true}"#),
+        ("healthcheck: {interval: 2s, retries: 5}", #""image_check": {"interval": "2s", "retries": 5}"#),
+        ("extra_hosts: ['a=10.0.0.1,10.0.0.2']", #""extra_hosts": ["a=10.0.0.1", "a=10.0.0.2"]"#),
         ("entrypoint: '', command: [a]", #""process": {"args": ["a"]}"#),
         ("environment: {A: 1, B: ''}", #""process": {"env": ["A=1", "B="]}"#),
         (
@@ -193,6 +196,9 @@ struct TranslationTests {
                   network: none
                   pull: "true"
                   no_cache: true
+                  cache_from: [shop/a:cache, "type=registry,ref=shop/b", "type=local,src=/etc"]
+                  shm_size: 2g
+                  ulimits: {nproc: 100, nofile: {soft: 10, hard: 20}}
             secrets: {token: {environment: TOKEN}, key: {file: key}}
             """
         ).app()
@@ -205,6 +211,11 @@ struct TranslationTests {
         expected.network = "none"
         expected.pullsBaseImages = true
         expected.ignoresCache = true
+        expected.cacheImages = ["shop/a:cache", "shop/b"]
+        expected.sharedMemory = 2 << 30
+        expected.ulimits = [
+            ProcessLimit(name: "nofile", soft: 10, hard: 20), ProcessLimit(name: "nproc", soft: 100, hard: 100),
+        ]
         #expect(app.services[0].build == expected && app.secrets.isEmpty)
     }
 

@@ -5,6 +5,7 @@ import StellarRPCProtobuf
 import StellarSystem
 import StellarTestKit
 import SwiftProtobuf
+import Synchronization
 import Testing
 
 @testable import StellarDaemon
@@ -31,7 +32,8 @@ struct LimitedLoginTests {
                     try disk.fill()
                     return Google_Protobuf_Empty()
                 }
-                let service = RPCService(name: method.service, methods: [handler]).freeingSpace(with: reserve)
+                let guards = CallGuards(reserve: reserve, retirement: nil) { _ in }
+                let service = guards.guarding(RPCService(name: method.service, methods: [handler]))
                 let dispatcher = RPCDispatcher(services: [service], authorizer: AnyRole(), requestCheck: RequestCheck())
                 let request = ApplicationDeleteRequest.with { $0.name = "shop" }
                 for _ in 1...3 {
@@ -44,24 +46,45 @@ struct LimitedLoginTests {
         }
     }
 
-    @Test func diskUsageHasOnlyTotalsAndOwnApps() {
+    /// What the caller gets if the method's handler returns `response`.
+    private func visiblePart<Response: Message>(of response: Response, from method: RPCMethod) async throws -> Response?
+    {
+        let handler = RPCMethodHandler.unary(method) { (_: Google_Protobuf_Empty, _) -> Response in response }
+        let service = RPCService(name: method.service, methods: [handler])
+        let dispatcher = RPCDispatcher(services: [service], authorizer: AnyRole(), requestCheck: RequestCheck())
+        let received = Mutex<Response?>(nil)
+        try await dispatcher.call(method, message: Google_Protobuf_Empty(), as: caller) { (part: Response) in
+            received.withLock { $0 = part }
+        }
+        return received.withLock { $0 }
+    }
+
+    @Test func diskUsageHasOnlyTotalsAndOwnApps() async throws {
         var health = ClusterHealthResponse()
         let kinds = ["volumes", "volume/bank.data", "volume/shop.data", "replica/bank.db.0", "replica/shop.web.0"]
         health.nodes = [.with { $0.health.diskUsage = kinds.map { kind in .with { $0.kind = kind } } }]
+        let visible = try await visiblePart(of: health, from: StellarMethods.Cluster.health)
         #expect(
-            caller.visiblePart(of: health).nodes[0].health.diskUsage.map(\.kind)
-                == ["volumes", "volume/shop.data", "replica/shop.web.0"]
+            visible?.nodes[0].health.diskUsage.map(\.kind) == ["volumes", "volume/shop.data", "replica/shop.web.0"]
         )
     }
 
-    @Test func healthAndAlertsQuoteNoOtherApp() {
+    @Test func healthAndAlertsQuoteNoOtherApp() async throws {
         var health = ClusterHealthResponse()
         health.problems = ["bank"]
         health.nodes = [.with { $0.health.warnings = ["bank"] }]
-        let visible = caller.visiblePart(of: health)
+        let part = try await visiblePart(of: health, from: StellarMethods.Cluster.health)
+        let visible = try #require(part)
         #expect(visible.problems.count == 1 && !visible.textFormatString().contains("bank"))
         var alerts = MonitorAlertsResponse()
         alerts.alerts = ["shop", "bank", ""].map { app in .with { $0.app = app } }
-        #expect(caller.visiblePart(of: alerts).alerts.map(\.app) == ["shop"])
+        let own = try await visiblePart(of: alerts, from: StellarMethods.Monitor.alerts)
+        #expect(own?.alerts.map(\.app) == ["shop"])
+    }
+
+    @Test func aResponseThatItsFilterDoesNotKnowIsWithheld() async {
+        await #expect(throws: RPCError.self) {
+            try await visiblePart(of: ApplicationListResponse(), from: StellarMethods.Monitor.alerts)
+        }
     }
 }

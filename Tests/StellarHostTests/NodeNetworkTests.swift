@@ -2,6 +2,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarRPC
 import StellarStore
 import StellarTestKit

@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarLogs
+import StellarPlanning
 import StellarTestKit
 import Testing
 
@@ -125,6 +126,36 @@ import Testing
                 read([ReplicaLog(events: "\(directory)/events", about: shop, on: "a", .init(last: count))]),
                 [1, 2]
             )
+        }
+    }
+
+    @Test func aSearchReturnsTheLinesThatMayMatch() async throws {
+        try await TemporaryDirectory.with { directory in
+            let lines = [
+                "stdout F first", "stdout F other", "stderr F first error", "stdout F a needle", "stdout P nee",
+                "stderr F other", "stdout F dle", "stdout F other", "stderr F needles",
+            ]
+            let text = lines.map { "2026-12-23T14:29:36.000000000Z \($0)\n" }.joined()
+            try TemporaryDirectory.write(text.utf8, to: "\(directory)/log")
+            let span = ReplicaLog.Span(literals: LogLiterals(requiredBy: "needle"))
+            let records = try await ReplicaLog("shop.web.0", on: "a", at: "\(directory)/log", span).next()
+            let texts = records.map { String(decoding: $0.text, as: UTF8.self) }
+            #expect(texts == ["first", "first error", "a needle", "nee", "dle", "needles"])
+        }
+    }
+
+    @Test func aLongSearchKeepsResponding() async throws {
+        try await TemporaryDirectory.with { directory in
+            let line = [UInt8](repeating: 120, count: 10_000) + [10]
+            var bytes: [UInt8] = []
+            for _ in 0..<1000 { bytes += line }
+            try TemporaryDirectory.write(bytes, to: "\(directory)/log")
+            let span = ReplicaLog.Span(literals: LogLiterals(requiredBy: "a text that is in no line"))
+            var sizes: [Int] = []
+            try await LogMerge(sources: [ReplicaLog("shop.web.0", on: "a", at: "\(directory)/log", span)]).run {
+                sizes.append($0.count)
+            }
+            #expect(sizes == [0, 1])
         }
     }
 

@@ -24,14 +24,14 @@ import Testing
         ]
         for (seconds, text) in known {
             #expect(String(decoding: LogTime.bytes(seconds * Self.second), as: UTF8.self) == text)
-            #expect(LogTime.parse(Array(text.utf8)[...]) == seconds * Self.second)
+            #expect(Array(text.utf8).withUnsafeBytes(LogTime.parse) == seconds * Self.second)
         }
         for day in stride(from: Int64(0), to: 100_000, by: 13) {
             let time = day * 86_400 * Self.second + day
-            #expect(LogTime.parse(LogTime.bytes(time)[...]) == time)
+            #expect(LogTime.bytes(time).withUnsafeBytes(LogTime.parse) == time)
         }
         for text in ["", "2026-12-23", "2026-13-01T00:00:00.000000000Z", "2026-12-23T14:29:36,123456789Z"] {
-            #expect(LogTime.parse(Array(text.utf8)[...]) == nil)
+            #expect(Array(text.utf8).withUnsafeBytes(LogTime.parse) == nil)
         }
     }
 
@@ -102,8 +102,8 @@ import Testing
             #expect(Self.texts(last.last(30)) == (71...100).map { "line \($0)" })
             log.append(Self.line(101, "line 101"))
             #expect(Self.texts(last.next()) == ["line 101"])
-            var recent = LogReader(path)
-            #expect(Self.texts(recent.last(30) { $0.time >= 99 * Self.second }) == ["line 99", "line 100", "line 101"])
+            var recent = LogReader(path, times: LogTimeRange(since: 99 * Self.second))
+            #expect(Self.texts(recent.last(30)) == ["line 99", "line 100", "line 101"])
         }
     }
 
@@ -175,13 +175,41 @@ import Testing
         }
     }
 
+    /// The runtime would multiply the memory of each process.
+    @Test func loggerHasNoSwiftRuntime() async throws {
+        let names = ["-e", "libswiftCore", "-e", "swift_conformsToProtocol"]
+        let result = try await ChildProcess.run("grep", names + [BuiltProduct.path("stellar-log")])
+        #expect(result.status == 1)
+    }
+
+    @Test(arguments: [
+        "", "path log size 1", "path log size 0 files 1", "path log size 1 files -1", "path log size ten files 1",
+        "path log size 1 files 1 4<&-",
+    ])
+    func loggerRefusesInvalidArguments(arguments: String) async throws {
+        let command = "exec \(BuiltProduct.path("stellar-log")) 3< /dev/null 4< /dev/null \(arguments)"
+        let result = try await ChildProcess.run("bash", ["-c", command])
+        #expect(result.status == 64)
+    }
+
+    @Test(.timeLimit(.minutes(5))) func loggerAppendsToEarlierRuns() async throws {
+        try await TemporaryDirectory.with { directory in
+            let path = "\(directory)/журнал"
+            for word in ["first", "second"] { try await write("echo \(word)", ":", to: path, 1000, 1) }
+            var reader = LogReader(path)
+            let (records, starts) = (reader.last(5), LogStarts.read(of: path))
+            #expect(Self.texts(records) == ["first", "second"])
+            #expect(starts.count == 2 && starts.allSatisfy { $0 > 0 })
+        }
+    }
+
     /// The container writes bytes without ever ending the line.
     @Test(.tags(.soak), .timeLimit(.minutes(5))) func loggerMemoryIsBoundedForLongLines() async throws {
         try await TemporaryDirectory.with { directory in
             let (program, length) = (BuiltProduct.path("stellar-log"), Soak.either(100_000_000, long: 1_000_000_000))
-            // The limit applies to address space, of which a Swift process needs about 200 MB.
+            // The limit applies to address space, and is far below the length of the line.
             let command =
-                "ulimit -v 400000; exec \(program) files 2 path \(directory)/log size 1000000 "
+                "ulimit -v 50000; exec \(program) files 2 path \(directory)/log size 1000000 "
                 + "3< <(head -c \(length) /dev/zero | tr '\\0' x; echo; echo end) 4< /dev/null 5> /dev/null"
             try await ChildProcess.check("bash", ["-c", command])
             var reader = LogReader("\(directory)/log")

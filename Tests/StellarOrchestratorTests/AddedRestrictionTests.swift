@@ -50,7 +50,7 @@ struct AddedRestrictionTests {
         let closed = app(["a.com": ["me": "1"]])
         func warnings(returningTo old: App) -> [String] {
             let states = [closed, old].map { DesiredApp(app: $0, assignment: Assignment(), createdAt: 0) }
-            return AppCommand.rollback(states[1].release).protectionsLost(from: states[0], to: states[1])
+            return AppCommand.rollback(states[1].release).warnings(from: states[0], to: states[1])
                 .map { $0.replacing("in the earlier version of shop, ", with: "") }
         }
         var published = closed
@@ -61,6 +61,32 @@ struct AddedRestrictionTests {
             warnings(returningTo: app(["a.com": ["me": "0"]])) == ["a.com admits other visitors than today's password"]
         )
         #expect(warnings(returningTo: published) == ["port 8081 of web bypasses the password of a.com"])
+    }
+
+    @Test func aRollbackToAnotherHostNameSaysWhatItOpens() {
+        let me = ["me": "1"]
+        let isPublic = "web has the public host name a.com, while today's a.internal is private"
+        let cases: [(today: [String: [String: String]], earlier: [String: [String: String]], warning: String?)] = [
+            (["a.internal": [:]], ["a.com": [:]], isPublic),
+            (["a.internal": [:]], ["a.internal": [:], "a.com": [:]], isPublic),
+            (["a.internal": [:], "b.com": [:]], ["a.com": [:], "b.com": [:]], isPublic),
+            (["b.com": me], ["a.com": [:]], "a.com has no password"),
+            (["b.com": me], ["a.com": me], nil),
+            (["a.internal": [:]], ["b.internal": [:]], nil),
+            (["a.com": [:]], ["a.internal": [:]], nil),
+            (["a.internal": [:], "a.com": [:]], ["a.com": [:]], nil),
+            (["a.internal": [:], "b.com": [:]], ["a.internal": [:], "a.com": [:], "b.com": [:]], nil),
+            ([:], ["a.com": [:]], nil),
+        ]
+        for (today, earlier, warning) in cases {
+            let states = [today, earlier].map { DesiredApp(app: app($0), assignment: Assignment(), createdAt: 0) }
+            let warnings = AppCommand.rollback(states[1].release).warnings(from: states[0], to: states[1])
+            #expect(
+                warnings == warning.map { ["in the earlier version of shop, \($0)"] } ?? [],
+                "\(today) to \(earlier)"
+            )
+            #expect(AppCommand.deploy(states[1].app).warnings(from: states[0], to: states[1]).isEmpty)
+        }
     }
 
     @Test func aNodeThatFailedLaterHasTheRestriction() {

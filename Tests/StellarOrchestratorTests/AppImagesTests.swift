@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarTestKit
 import Synchronization
 import Testing
@@ -113,7 +114,7 @@ import Testing
             let log = ProgressLog()
             _ = try? await nodes["n1"].apps.create(.sample("demo", [.sample("web")]), log.report)
             try expectEqual(images(nodes, ["n1", "n2"]).isEmpty, (code != .unavailable))
-            #expect(log.all.contains { $0.finding != nil } == (code == .unavailable))
+            #expect(log.findings.isEmpty == (code != .unavailable))
         }
     }
 

@@ -220,6 +220,80 @@ struct AppRecordsTests {
 
     // MARK: Collector
 
+    private func rolling(_ version: String) -> DesiredApp {
+        desired(version) {
+            $0.replicas = 5
+            $0.update.maxParallel = 1
+            $0.update.order = .startFirst
+        }
+    }
+
+    /// A deploy of `version` as the node that runs the command stores it.
+    private func deploy(_ version: String, over previous: DesiredApp, isRollback: Bool = false) throws -> DesiredApp {
+        let input = PlacementInput(nodes: [Node(id: "n1")])
+        var next = rolling(version)
+        next.assignment = try Placement.assign(next.app, to: input, keeping: previous.assignment)
+        next = try next.firstBatch(from: previous, input, rollingBackWith: isRollback ? [] : nil)
+        next.release.id = Release.ID(number: previous.release.id.number + 1, node: "n1")
+        next.release.parent = (previous.rollbackTarget ?? previous.release).id
+        next.lineage = previous.lineage + [next.release.id.description]
+        return next
+    }
+
+    /// Version 1, and the first batch of version 2.
+    private func interruptedUpdate() throws -> (settled: DesiredApp, begun: DesiredApp) {
+        var settled = rolling("1")
+        settled.assignment = try Placement.assign(settled.app, to: PlacementInput(nodes: [Node(id: "n1")]))
+        settled.release.id = Release.ID(number: 1, node: "n1")
+        return (settled, try deploy("2", over: settled))
+    }
+
+    private func success(of begun: DesiredApp, in revision: StoreEntry) -> StoreEntry {
+        let key = RolloutStatusKey(app: "demo", revision: AppVersion.Write(revision), rank: .succeeded)
+        return entry(Tables.rollouts.storeKey(key), begun.finished.encoded, 2, "n2")
+    }
+
+    private func versions(in desired: DesiredApp) -> Set<String> {
+        Set(desired.replicas.flatMap(\.service.process.args))
+    }
+
+    @Test(arguments: [["3"], ["3", "4"], ["2"]])
+    func aDeployStartsFromTheOneThatCutOffNodesHaveFinished(later: [String]) throws {
+        let (_, begun) = try interruptedUpdate()
+        let latest = revision(3, try later.reduce(begun) { try deploy($1, over: $0) })
+        let unaware = try #require(AppRecords(revision: latest, others: []))
+        let assumed = try #require(try unaware.merged())
+        #expect(versions(in: assumed).contains("1") && assumed.lateSuccess == nil)
+
+        let finished = success(of: begun, in: revision(1, begun))
+        let records = try #require(AppRecords(revision: latest, others: [finished]))
+        let merged = try #require(try records.merged())
+        #expect(versions(in: merged).contains("2") && !versions(in: merged).contains("1"))
+        #expect(merged.rollbackTarget == begun.release && merged.lateSuccess == begun.release)
+        #expect(merged.release.parent?.number == (later == ["2"] ? 1 : 2))
+        #expect(records.version != unaware.version && records.entries.contains(finished) && records.needs(finished))
+
+        // The driver's statuses keep that start, and the earlier success can go when the deploy has ended.
+        for (state, isNeeded) in [(merged, true), (merged.finished, false)] {
+            let status = entry(Tables.rollouts.storeKey(records.statusKey), state.encoded, 4)
+            let next = try #require(AppRecords(revision: latest, others: [finished, status]))
+            try expectEqual(next.merged(), state)
+            #expect(next.needs(finished) == isNeeded)
+        }
+    }
+
+    @Test func aDeployDoesNotStartFromOneThatWasRolledBackOrCancelled() throws {
+        let (settled, begun) = try interruptedUpdate()
+        var rolledBack = settled
+        rolledBack.lineage = begun.lineage
+        let cancelled = try deploy("1", over: begun, isRollback: true)
+        let finished = success(of: begun, in: revision(1, begun))
+        for state in [try deploy("3", over: rolledBack), cancelled, try deploy("3", over: cancelled)] {
+            let merged = try AppRecords(revision: revision(3, state), others: [finished])?.merged()
+            #expect(merged?.rollbackTarget == settled.release)
+        }
+    }
+
     @Test func laterCommandGarbageCollectsEarlierStatuses() async throws {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             let (a, b) = (try #require(nodes["a"]?.store), try #require(nodes["b"]?.store))

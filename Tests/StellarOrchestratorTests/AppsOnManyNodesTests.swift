@@ -1,6 +1,7 @@
 import SeededRandom
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarStore
 import StellarTestKit
@@ -451,7 +452,9 @@ struct AppsOnManyNodesTests {
             try await nodes["n1"].apps.create(.sample("demo", [.sample("web", replicas: 2)])) { _ in }
             let apps = try nodes["n1"].apps
             let steps = try #require(apps.context.environment as? FakePeers).steps
-            try await apps.restarts.restart("demo") { steps.continuation.yield("\($0.id)") }
+            try await apps.restarts.restart("demo") { event in
+                if let id = event.ofReplica?.id { steps.continuation.yield("\(id)") }
+            }
             steps.continuation.finish()
             var order: [String] = []
             for await step in steps.stream where step != order.last { order.append(step) }
@@ -460,8 +463,6 @@ struct AppsOnManyNodesTests {
     }
 
     @Test func restartProceedsInBatches() async throws {
-        let turns = ReplicaRestarter.batches(of: (0..<5).compactMap { ContainerID("demo.web.\($0)") })
-        #expect(turns.map { $0.map(\.replica).sorted() } == [[0, 1], [2, 3], [4]])
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             try nodes["n2"].host.state.withLock { $0.exitsAtOnce["web"] = 3 }

@@ -1,6 +1,7 @@
 import SeededRandom
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarStore
 import StellarTestKit

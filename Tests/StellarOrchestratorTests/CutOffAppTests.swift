@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarSystem
 import StellarTestKit
 import Synchronization
@@ -101,7 +102,7 @@ struct CutOffAppTests {
         try await withOfflineSite { nodes, hub, site in
             let seen = Mutex<[[String]]>([])
             for node in [hub, site] {
-                node.apps.context.backUpApps { _, _ in
+                node.apps.context.backUpApps {
                     seen.withLock { $0.append(tags(on: site)) }
                     guard succeeds else { throw StellarError(.unavailable, "nas.example is down") }
                     return "b1"

@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarOrchestrator
 @testable import StellarPlanning
+@testable import StellarProxy
 @testable import StellarState
 
 /// A property of a service in the tables below. By default a service has one replica, and a registry image whose tag is the
@@ -542,7 +543,7 @@ struct DeployEndingTests {
     }
 }
 
-/// Checks what each command does in each state of an app; see Docs/Concepts/Deploys.md.
+/// Checks what each command does in each state of an app; see Docs/Guides/Deploys.md.
 struct CommandPhaseTests {
     enum State: CaseIterable {
         case settled, starting, restoring, updating, rollingBack, stopping, stopped, beingRestored

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Synchronization
@@ -116,6 +117,19 @@ struct HealingTests {
             try await eventually("one is left") { nodes.running == ["n1": ["demo.web.0"]] }
             try await nodes["n2"].apps.delete("demo") { _ in }
             #expect(nodes.running.isEmpty)
+        }
+    }
+
+    @Test func replicasAreListedWithoutPlacingThemUnlessObstaclesAreWanted() async throws {
+        try await FakeNodes.withGossip { nodes in
+            try await nodes["n1"].apps.create(app(6)) { _ in }
+            let maintenance = try nodes["n1"].apps.maintenance
+            for node in ["n1", "n2", "n3"] { try await maintenance.setSchedule(of: node, .cordoned) }
+            let checked = try await maintenance.replicas(on: "n1")
+            let listed = try await maintenance.replicas(on: "n1", findsObstacles: false)
+            #expect(!listed.isEmpty && listed.map(\.id) == checked.map(\.id))
+            #expect(checked.allSatisfy { $0.status.hasPrefix("no other node") })
+            #expect(listed.allSatisfy { $0.status.isEmpty })
         }
     }
 

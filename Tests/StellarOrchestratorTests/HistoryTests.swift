@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Synchronization

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Synchronization
@@ -69,7 +70,7 @@ import Testing
             try await one.apps.create(app) { _ in }
             let settings = BackupSettings(location: BackupLocation(url: "/backups", password: "secret"), series: 1)
             try await one.store.write([Tables.backupSettings.put(settings, at: .only)])
-            one.apps.context.backUpApps { _, _ in
+            one.apps.context.backUpApps {
                 try await Task.sleep(for: .seconds(100))
                 return "late"
             }

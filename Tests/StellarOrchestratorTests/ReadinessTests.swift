@@ -1,5 +1,6 @@
 import StellarCore
 import StellarLogs
+import StellarPlanning
 import StellarTestKit
 import Synchronization
 import Testing

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Synchronization
@@ -211,8 +212,8 @@ struct RolloutTests {
             var new = app("2") { $0.progressDeadline = .seconds(3) }
             new.services[0].image = image
             await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.create(new) { line in
-                    guard line.state == .starting else { return }
+                try await nodes["n1"].apps.create(new) { event in
+                    guard let line = event.ofReplica, line.state == .starting else { return }
                     for host in hosts {
                         host.state.withLock {
                             $0.images = $0.images.filter { !$0.hasPrefix(image) }

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarGossip
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Testing

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarTestKit
 import Testing
 
@@ -85,7 +86,7 @@ import Testing
             try await expectEqual(apps.commands.dryRun(ChangeRequest(deploy)).warnings, [warning])
             let log = ProgressLog()
             try await apps.commands.run(deploy, log.report)
-            #expect(log.all.compactMap(\.finding) == [.warning(warning)])
+            #expect(log.findings == [.warning(warning)])
             #expect(nodes.running.values.joined().isEmpty)
             try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 3)

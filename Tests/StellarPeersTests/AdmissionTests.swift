@@ -2,6 +2,7 @@ import FoundationEssentials
 import SeededRandom
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarPlatform
 import StellarRPC
 import StellarTestKit

@@ -1,9 +1,7 @@
 import StellarCore
-import StellarState
 import StellarTestKit
 import Testing
 
-@testable import StellarOrchestrator
 @testable import StellarPlanning
 
 /// Checks that each way of placing replicas keeps an app together, and in its group.
@@ -182,23 +180,23 @@ import Testing
         #expect(desired.rebalanced(input, now: 2) == desired)
     }
 
+    @Test func rebalanceUsesTheFewestNodesThatHaveRoom() throws {
+        let service = #""reservations": {"memory": 1073741824}"#
+        var old = try apply(.deploy(app(service, service, service, service)))
+        for (id, node) in zip(old.app.replicaIDs, ["a", "b", "c", "c"]) { old.assignment[id] = node }
+        var input = cluster
+        let capacity = NodeCapacity(platform: "linux/amd64", cpuMillis: 1000, memory: 5 << 29)
+        for index in input.nodes.indices { input.nodes[index].capacity = capacity }
+        #expect(nodes(old.rebalanced(input, now: 2)) == ["a", "a", "b", "b"])
+        for index in input.nodes.indices { input.nodes[index].capacity?.memory = 3 << 29 }
+        #expect(old.rebalanced(input, now: 2) == old)
+    }
+
     @Test func rebalancesWholeApps() throws {
         let desired = try apply(.deploy(app(Self.plain, Self.plain)))
         #expect(desired.rebalanced(cluster, now: 2) == desired)
         var input = cluster
         input.load = ["a": NodeLoad(replicas: 2)]
         #expect(nodes(desired.rebalanced(input, now: 2)) == ["b", "b"])
-    }
-
-    @Test func choosesTheGroupOfANewNode() {
-        var home = NodeGroups.Peer(id: "home", group: "main", isPublic: false, isNeighbor: true)
-        let door = NodeGroups.Peer(id: "door", group: "public", isPublic: true, isNeighbor: false)
-        #expect(NodeGroups.choose(for: "new", isPublic: true, among: [home]) == "public")
-        #expect(NodeGroups.choose(for: "new", isPublic: false, among: [home, door]) == "main")
-        #expect(NodeGroups.choose(for: "new", isPublic: false, among: [door]) == "main")
-        home.isNeighbor = false
-        #expect(NodeGroups.choose(for: "new", isPublic: false, among: [home, door]) == "site-new")
-        home.isPublic = true
-        #expect(NodeGroups.choose(for: "new", isPublic: true, among: [home]) == "main")
     }
 }

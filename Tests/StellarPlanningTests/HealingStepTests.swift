@@ -2,11 +2,7 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-@testable import DaemonFakes
-@testable import StellarDaemon
-@testable import StellarOrchestrator
 @testable import StellarPlanning
-@testable import StellarState
 
 /// Tests the rescheduling rules on the planner alone, without nodes.
 struct HealingStepTests {
@@ -14,7 +10,8 @@ struct HealingStepTests {
 
     /// One replica on each of a, b and c.
     private func app(_ change: (inout Service) -> Void = { _ in }) -> DesiredApp {
-        var service = Service.sample("web", replicas: 3)
+        var service = Service(name: "web", image: "docker.io/library/web:1", replicas: 3)
+        service.update.maxParallel = AppFile.maximumReplicas
         (service.lostAfter, service.update.order) = (.seconds(30), .startFirst)
         change(&service)
         var assignment = Assignment()
@@ -54,7 +51,8 @@ struct HealingStepTests {
 
     @Test(arguments: [false, true])
     func sidecarAndOwnerMoveTogether(isSidecarPinned: Bool) {
-        var sidecar = Service.sample("proxy")
+        var sidecar = Service(name: "proxy", image: "docker.io/library/proxy:1")
+        (sidecar.lostAfter, sidecar.update.order) = (.seconds(86_400), .stopFirst)
         sidecar.networkMode = .service("web")
         sidecar.node = isSidecarPinned ? "a" : nil
         var before = app { $0.replicas = 1 }
@@ -158,36 +156,6 @@ struct HealingStepTests {
         let forgotten = ReschedulePlanner.NodeCondition(absence: .seconds(600), isForgotten: true)
         #expect(step(app, ["c": forgotten]) == app)
         #expect(step(stateless, ["c": forgotten]).assignment.replicas(on: "c").isEmpty)
-    }
-
-    @Test func downtimeCountsFromLastSeen() throws {
-        let start = ContinuousClock.now
-        var absences = NodeAbsences(now: start)
-        func dead(_ name: String, seen ago: Int) -> [NodeView] {
-            let member = ClusterMember(name: name, address: "", state: .dead, lastSeen: .seconds(ago))
-            return NodeView.all([member], own: Node(id: "a"))
-        }
-        absences.update(dead("b", seen: 5), troubled: [], now: start)
-        #expect(absences.absence(of: "b", now: start) == .seconds(5))
-        #expect(absences.absence(of: "b", now: start + .seconds(30)) == .seconds(35))
-        #expect(absences.absence(of: "a", now: start) == nil)
-        // A node that has not been seen yet may still be booting after a power failure.
-        absences.update([NodeView.unknown("c")], troubled: [], now: start)
-        #expect(absences.absence(of: "c", now: start) == .zero - NodeAbsences.startGrace)
-        // The node is up but cannot run containers.
-        absences.update(NodeView.all([], own: Node(id: "a")), troubled: ["a"], now: start)
-        #expect(absences.absence(of: "a", now: start + .seconds(9)) == .seconds(9))
-        absences.update(NodeView.all([], own: Node(id: "a")), troubled: [], now: start + .seconds(10))
-        #expect(absences.presence(of: "a", now: start + .seconds(12)) == .seconds(2))
-        // A node whose own link has just come back can declare another one down that it has not heard for that reason.
-        let alive = ClusterMember(
-            name: "b",
-            address: "",
-            metadata: try NodeAnnouncement(address: "b:9000").metadata().bytes
-        )
-        absences.update(NodeView.all([alive], own: Node(id: "a")), troubled: [], now: start)
-        absences.update(dead("b", seen: 25), troubled: [], now: start + .seconds(25))
-        #expect(absences.absence(of: "b", now: start + .seconds(25)) == .seconds(10))
     }
 
     @Test func nextReplicaStopsOnlyAfterPreviousMoveIsReady() throws {

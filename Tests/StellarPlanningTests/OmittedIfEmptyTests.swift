@@ -1,7 +1,6 @@
+import StellarPlanning
 import StellarTestKit
 import Testing
-
-@testable import StellarState
 
 struct OmittedIfEmptyTests {
     private struct Sample: StoredValue {

@@ -2,7 +2,7 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-@testable import StellarState
+@testable import StellarPlanning
 
 /// Two nodes at home, and a public one in another group.
 struct PortExposureTests {
@@ -70,7 +70,7 @@ struct PortExposureTests {
 
     @Test func portOnOneAddressIsOpenOnlyOnItsNode() throws {
         let nodes = ["10.0.0.1", "10.0.0.2"].map {
-            PortNode(.unknown($0), addresses: NodeAddresses(local: [$0], apiPort: 1))
+            PortNode(Node(id: $0, address: ""), local: [$0], public: [])
         }
         try expectEqual(nodes.listening(at: PublishedPort.parse("10.0.0.2:81:80").place).map(\.id), ["10.0.0.2"])
         try expectEqual(nodes.listening(at: PublishedPort.parse("127.0.0.1:81:80").place).count, 2)
@@ -104,10 +104,7 @@ struct PortExposureTests {
     ])
     func addressDecidesWhetherAPortIsPublic(address: String, isTranslated: Bool, isPublic: Bool) throws {
         let local = ["10.0.0.2"] + (isTranslated ? [] : ["203.0.113.1"])
-        let node = PortNode(
-            .unknown("vps"),
-            addresses: NodeAddresses(local: local, public: ["203.0.113.1"], apiPort: 9000)
-        )
+        let node = PortNode(Node(id: "vps", address: ""), local: local, public: ["203.0.113.1"])
         try expectEqual(opened(app("\(address):81:80"), byAdding: node).count, isPublic ? 1 : 0)
     }
 

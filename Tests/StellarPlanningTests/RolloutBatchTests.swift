@@ -3,11 +3,7 @@ import StellarStore
 import StellarTestKit
 import Testing
 
-@testable import DaemonFakes
-@testable import StellarDaemon
-@testable import StellarOrchestrator
 @testable import StellarPlanning
-@testable import StellarState
 
 /// Tests the batches of a rollout, without nodes.
 @Suite struct RolloutBatchTests {
@@ -36,8 +32,7 @@ import Testing
         while !state.outdatedReplicas.isEmpty {
             try #require(turns.count < 100)
             state = try state.nextBatch(input)
-            let former = state.rollout?.services ?? [:]
-            turns.append(state.assignment.entries.map { "\($0.slot.replica)\(former[$0.slot] == nil ? " new" : "")" })
+            turns.append(state.replicas.map { "\($0.id.replica)\($0.standing == .current ? " new" : "")" })
         }
         return turns
     }
@@ -64,6 +59,26 @@ import Testing
                 ["1 new", "2 new", "3 new"],
             ]
         )
+    }
+
+    /// The replica that has the new version may be failing, so the one that still works must wait for its verdict.
+    @Test(arguments: [false, true]) func aRepeatedDeployReplacesNoFurtherReplicaAtFirst(hasStopped: Bool) throws {
+        let versions = ["v1", "v2", "v3"].map { app(2, $0) { $0.update.order = .stopFirst } }
+        let input = PlacementInput(nodes: nodes)
+        var previous = try desired(versions[0])
+        if hasStopped {
+            previous.release.upgradedReplicas[ContainerID(app: "shop", service: "web", replica: 1)] =
+                versions[1].services[0]
+        } else {
+            previous = try firstBatch(of: versions[1], from: previous, input)
+        }
+        let repeated = try firstBatch(of: versions[1], from: previous, input)
+        #expect(repeated.replicas.map(\.standing) == [.outdated, .current])
+        #expect(repeated.updatedReplicas.map(\.id.replica) == [1])
+        try expectEqual(repeated.nextBatch(input).replicas.map(\.standing), [.current, .current])
+        // Another version starts at once.
+        let fixed = try firstBatch(of: versions[2], from: previous, input)
+        #expect(fixed.replicas.map(\.standing) == [.outdated, .current])
     }
 
     @Test func singleReplicaIsReplacedByItsSuccessor() throws {
@@ -93,43 +108,6 @@ import Testing
         #expect(state.assignment.entries.map(\.node) == ["other", "other"])
     }
 
-    @Test func aHostPathIsNotSplitSilently() throws {
-        var spec = App(name: "demo", services: [.sample("b"), .sample("c")])
-        for (index, name) in ["v", "w"].enumerated() {
-            spec.services[index].volumes = [Volume(name: name, destination: "/v", scope: .app)]
-        }
-        var before = try desired(spec)
-        for (name, node) in [("v", "x"), ("w", "y")] {
-            let volume = VolumeID(app: "demo", name: name)
-            before.volumes.add([VolumeClaim(volume: volume, id: name, epoch: 0, generation: 0, node: node)])
-        }
-        before.followVolumes()
-        var after = before
-        for index in 0..<2 { after.app.services[index].mounts = [Mount(source: "/srv", destination: "/srv")] }
-        let error = #expect(throws: AppError.self) {
-            try after.checkVolumesAreTogether(before.volumes, previous: before)
-        }
-        #expect(error?.message.contains("sctl volumes move") == true)
-        #expect(after.bindMountNotes.last?.contains("b and c run on different nodes") == true)
-    }
-
-    @Test(arguments: [false, true]) func aDirectoryInPlaceOfAFileGetsNoRenameAdvice(wasRemoved: Bool) throws {
-        func mounting(_ name: String, subpath: String) throws -> DesiredApp {
-            var volume = Volume(name: name, destination: "/app.db", scope: .app)
-            volume.source = "./app.db"
-            volume.subpath = subpath
-            return try desired(app(1, "web") { $0.volumes = [volume] })
-        }
-        let before = try mounting("file-app-db", subpath: "app.db")
-        let after = try mounting("dir-app-db", subpath: "")
-        let volume = VolumeID(app: "shop", name: "file-app-db")
-        let catalog = VolumeCatalog([VolumeClaim(volume: volume, id: "v", epoch: 0, generation: 1, node: "n1")])
-        let error = #expect(throws: AppError.self) {
-            try after.checkKeepsData(of: wasRemoved ? nil : before, catalog: catalog)
-        }
-        #expect(error?.message.hasPrefix("./app.db is a directory here, but a file") == true)
-    }
-
     @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]
@@ -149,9 +127,8 @@ import Testing
         var state = try desired(new, keeping: before.assignment).rollout(from: before, .updating(.init()))
         while !state.outdatedReplicas.isEmpty {
             let next = try state.nextBatch(PlacementInput(nodes: nodes))
-            let (now, then) = (state.placed, next.placed)
-            let kept = state.assignment.entries.count {
-                now.service(of: $0.slot) == then.service(of: $0.slot) && then.assignment[$0.slot] != nil
+            let kept = state.replicas.count {
+                $0.service == next.replica($0.id)?.service && next.assignment[$0.id] != nil
             }
             #expect(kept >= min(replicas, state.assignment.count - parallel))
             #expect(next.assignment.count <= replicas + parallel)
@@ -320,7 +297,7 @@ import Testing
         let service = app(1, "v2") { $0.update.progressDeadline = .seconds(60) }.services[0]
         let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
         var replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
-        replica.status = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
+        replica.status = ReplicaStatus(SlotStatus(state: .running), endpoints: [], specification: nil, accessHash: nil)
         replica.status?.healthReason = "status 503"
         var gate = RolloutGate(now: start)
         let steps: [(Health, RolloutGate.Verdict)] = [

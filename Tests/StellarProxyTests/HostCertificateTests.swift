@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarRPC
 import StellarTestKit
 import Testing

@@ -3,6 +3,8 @@ import StellarTestKit
 import Testing
 
 @testable import StellarNet
+@testable import StellarPlanning
+@testable import StellarProxy
 @testable import StellarState
 
 struct PortTableTests {

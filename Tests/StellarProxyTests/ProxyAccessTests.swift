@@ -2,6 +2,8 @@ import StellarCore
 import StellarNet
 import Testing
 
+@testable import StellarPlanning
+@testable import StellarProxy
 @testable import StellarState
 
 /// A replica is a backend only of routes that have at least the restrictions of its own version.
@@ -33,7 +35,7 @@ struct ProxyAccessTests {
         return service
     }
 
-    private func place(_ url: String) -> ProxyRoutes.Place {
+    private func place(_ url: String) -> ProxyPlace {
         .init(host: String(url.prefix { $0 != "/" }), path: String(url.drop { $0 != "/" }))
     }
 

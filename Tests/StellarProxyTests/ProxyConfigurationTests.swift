@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 import SeededRandom
 import StellarCore
+import StellarPlanning
 import StellarSystem
 import StellarTestKit
 import Testing

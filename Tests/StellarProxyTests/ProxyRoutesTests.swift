@@ -3,6 +3,7 @@ import StellarNet
 import StellarTestKit
 import Testing
 
+@testable import StellarPlanning
 @testable import StellarProxy
 @testable import StellarState
 
@@ -34,14 +35,14 @@ import Testing
             #expect(
                 routes.routes[.init(host: "x.test")]?.app == "z" && routes.routes[.init(host: "y.test")]?.app == "a"
             )
-            #expect(routes.refused.map(\.holder) == ["z"])
+            #expect(ProxyHosts(apps).refused.map(\.holder) == ["z"])
         }
-        #expect(ProxyRoutes.holder(of: new.app, among: [old, new])?.app == "z")
-        #expect(ProxyRoutes.holder(of: old.app, among: [old]) == nil)
+        #expect(ProxyHosts.holder(of: new.app, among: [old, new])?.app == "z")
+        #expect(ProxyHosts.holder(of: old.app, among: [old]) == nil)
         // A rollback could need the host name again.
         var leaving = app("z", [], since: 1)
         leaving.rollout = Rollout(.updating(.init()), former: [.init(old.release)])
-        #expect(ProxyRoutes.holder(of: new.app, among: [leaving])?.app == "z")
+        #expect(ProxyHosts.holder(of: new.app, among: [leaving])?.app == "z")
     }
 
     private func app(_ endpoints: [(host: String, http: Endpoint.HTTP)]) -> DesiredApp {
@@ -73,7 +74,7 @@ import Testing
     @Test func aHostWithAPasswordHasNoFileOfItsOwn() {
         let hidden = http { $0.users = ["a": "hash"] }
         let routes = ProxyRoutes([app([("x.test", hidden)])])
-        let place = ProxyRoutes.Place(host: "x.test")
+        let place = ProxyPlace(host: "x.test")
         #expect(Array(routes.files.keys) == ["=\(place.key)"])
     }
 
@@ -90,24 +91,24 @@ import Testing
         let guarded = http { $0.directives = ["forward_auth auth:80"] }
         #expect(ProxyRoutes([app([("x.test", guarded)])]).files["x.test"] == nil)
         #expect(
-            ProxyRoutes.placeWithTwoSettings(of: app([("x.test", .init()), ("x.test", guarded)]).app)?.host == "x.test"
+            app([("x.test", .init()), ("x.test", guarded)]).app.placeWithTwoSettings?.host == "x.test"
         )
-        #expect(ProxyRoutes.placeWithTwoSettings(of: app([("x.test", guarded), ("x.test", guarded)]).app) == nil)
+        #expect(app([("x.test", guarded), ("x.test", guarded)]).app.placeWithTwoSettings == nil)
     }
 
     @Test func aLoginGateFollowsOnlyItsOwnAppsService() {
         let gate = Endpoint.HTTP.ForwardAuth(service: "login", port: 81, path: "/verify")
         var gated = app([("x.test", http { $0.forwardAuth = gate })])
-        let file = ProxyTable.file(ofRoute: ProxyRoutes.Place(host: "x.test").key(of: gate))
+        let file = ProxyTable.file(ofRoute: ProxyPlace(host: "x.test").key(of: gate))
         let replicas = [Replica(address: IPv4Address(172, 16, 0, 2))]
         var routes = ProxyRoutes([gated], replicas: ["other.login": replicas])
         #expect(routes.files[file] == [])
         #expect(routes.files["x.test"] == nil)
         let files = routes.update(["a.login"]) { $0.contains("a.login") ? ["a.login": replicas] : [:] }
         #expect(files[file]?.map(\.description) == ["172.16.0.2:81"])
-        #expect(ProxyRoutes.unusableGate(of: gated.app) == "login")
+        #expect(gated.app.unusableGate == "login")
         gated.app.services.append(Service(name: "login", image: "i"))
-        #expect(ProxyRoutes.unusableGate(of: gated.app) == nil)
+        #expect(gated.app.unusableGate == nil)
     }
 
     @Test func replicaChangeUpdatesOnlyItsRoutes() {

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarSystem
 import StellarTestKit
 import Testing
@@ -41,7 +42,7 @@ struct VisitorListTests {
             func admitted(_ path: String) -> [IPv4Address] {
                 ((try? Disk.names(in: "\(directory)/visitors/\(path)")) ?? []).compactMap { IPv4Address($0) }.sorted()
             }
-            func allowList(_ app: String) -> String { "allowed/=\(ProxyRoutes.Place(host: "\(app).example.com").key)" }
+            func allowList(_ app: String) -> String { "allowed/=\(ProxyPlace(host: "\(app).example.com").key)" }
             var files = VisitorFiles(process: process)
 
             try files.write(list(checking: []).entries)

@@ -20,12 +20,16 @@ import Testing
         }
     }
 
-    @Test func oldAndLargeEntriesAreNotKept() {
-        let large = entry(value: [UInt8](repeating: 0, count: 2000), stamp: 21)
-        for stored in (1...20).map({ entry(stamp: $0) }) + [large] { _ = read(stored, as: "kept") }
+    @Test func oldEntriesAreNotKept() {
+        for stored in (1...20).map({ entry(stamp: $0) }) { _ = read(stored, as: "kept") }
         #expect(read(entry(stamp: 20), as: "decoded") == "kept")
         #expect(read(entry(stamp: 1), as: "decoded") == "decoded")
-        #expect(read(large, as: "decoded") == "decoded")
+    }
+
+    @Test func onlyTheTwoNewestLargeEntriesAreKept() {
+        let large = (1...3).map { entry(value: [UInt8](repeating: 0, count: 2000), stamp: $0) }
+        for stored in large { _ = read(stored, as: "kept") }
+        #expect(large.reversed().map { read($0, as: "decoded") } == ["kept", "kept", "decoded"])
     }
 
     private func read(_ entry: StoreEntry, as value: String) -> String { cache.value(for: [entry]) { value } }

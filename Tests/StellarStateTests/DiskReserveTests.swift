@@ -1,4 +1,3 @@
-import StellarState
 import StellarStore
 import StellarSystem
 import StellarTestKit

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import StoreFakes
@@ -7,7 +8,7 @@ import Testing
 @testable import StellarState
 
 struct FeatureLevelTests {
-    private let next = FeatureLevel.Setting(name: "backup_exclude", level: FeatureLevel.current + 1) {
+    private let next = AddedSetting(name: "backup_exclude", level: FeatureLevel.current + 1) {
         !$0.backupExclusions.isEmpty
     }
 

@@ -4,6 +4,7 @@ import StellarTestKit
 import StoreFakes
 import Testing
 
+@testable import StellarPlanning
 @testable import StellarState
 
 /// The app `shop`, with one replica of each service on the node a.

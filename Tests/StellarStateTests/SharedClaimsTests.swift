@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarState
 import Testing
 

@@ -2,7 +2,7 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-@testable import StellarState
+@testable import StellarSystem
 
 /// Tests tasks that another caller can cancel by name.
 @Suite(.timeLimit(.minutes(5))) struct CancellableTasksTests {

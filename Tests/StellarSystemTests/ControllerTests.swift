@@ -1,10 +1,9 @@
 import Logging
 import StellarCore
-import StellarSystem
 import Synchronization
 import Testing
 
-@testable import StellarState
+@testable import StellarSystem
 
 @Suite struct ControllerTests {
     /// A clock that jumps to the end of each sleep.

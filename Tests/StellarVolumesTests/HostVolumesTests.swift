@@ -4,6 +4,7 @@ import Logging
 import NIOCore
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarRuntime
 import StellarState
 import StellarSystem
@@ -23,6 +24,7 @@ import Testing
         var target: HostVolumes?
         /// The connection breaks after this many bytes of a step.
         var limit = Int.max
+        var network = Network()
 
         func containers(filters: [String]) -> [ContainerInfo] { [] }
         func delete(_ id: String) {}
@@ -33,8 +35,29 @@ import Testing
             try await body()
         }
         func receiver(of volume: VolumeID, on node: NodeView, token: String) -> any TransferReceiver {
-            Receiver(host: target, volume: volume, token: token, limit: limit)
+            Receiver(host: target, volume: volume, token: token, limit: limit, network: network)
         }
+    }
+
+    @Test func measuresEachOfManyDirectories() async throws {
+        try await TemporaryDirectory.with { folder in
+            try await shell(in: folder, "mkdir $(seq 250) 'a\tb'; head -c 1M /dev/urandom > 250/file; touch 7/a 7/b")
+            let paths = ((1...250).map(String.init) + ["a\tb", "vanished"]).map { "\(folder)/\($0)" }
+            let sizes = try await VolumeFolders.sizes(of: paths, in: folder)
+            #expect(Set(sizes.keys) == Set(paths.dropLast()))
+            #expect(sizes.filter { $0.value >= 1 << 20 }.map(\.key) == ["\(folder)/250"])
+            try await expectEqual(VolumeFolders.inodes(of: paths, in: folder).filter { $0.value > 2 }, [paths[6]: 3])
+        }
+    }
+
+    private struct Network {
+        var link = TransferLink(compressions: [.zstd, .zlibx])
+        var rate = 0.0
+        let measurements = Measurements()
+    }
+
+    private final class Measurements: Sendable {
+        let count = Mutex(0)
     }
 
     private struct Receiver: TransferReceiver {
@@ -42,10 +65,28 @@ import Testing
         var volume: VolumeID
         var token: String
         var limit: Int
+        var network: Network
 
         func snapshot() async throws -> String? { try await host?.snapshot(of: volume) }
+        func link() -> TransferLink { network.link }
 
-        func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws {
+        func measureRate() -> Double {
+            network.measurements.count.withLock { $0 += 1 }
+            return network.rate
+        }
+
+        func digest(ofSnapshot snapshot: String) async throws -> [UInt8]? {
+            try await host?.digest(of: volume, snapshot: snapshot, token: token)
+        }
+
+        func run(
+            _ step: TransferStep,
+            mode: TransferMode,
+            input: @escaping ByteSource,
+            output: @escaping ByteSink
+        )
+            async throws
+        {
             let received = Mutex(0)
             let limited: ByteSource = {
                 let bytes = try await input()
@@ -55,13 +96,18 @@ import Testing
                 }
                 return total > limit ? nil : bytes
             }
-            try await host?.folders.receive(step, of: volume, token: token, input: limited, output: output)
+            try await host?.folders.receive(step, mode: mode, of: volume, token: token, input: limited, output: output)
         }
     }
 
-    private func host(_ directory: String, target: HostVolumes? = nil, limit: Int = .max) -> HostVolumes {
+    private func host(
+        _ directory: String,
+        target: HostVolumes? = nil,
+        limit: Int = .max,
+        network: Network = Network()
+    ) -> HostVolumes {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-        let surroundings = Surroundings(target: target, limit: limit)
+        let surroundings = Surroundings(target: target, limit: limit, network: network)
         return HostVolumes(
             directory: directory,
             containers: surroundings,
@@ -424,6 +470,126 @@ import Testing
             }
             try await commit(2, on: target)
             try await expectEqual(contents(target), contents(source))
+        }
+    }
+
+    @Test(arguments: [
+        (TransferLink(compressions: [.zstd]), true), (TransferLink(compressions: [.zlibx], isMetered: true), true),
+        (TransferLink(), false),
+    ])
+    func dataIsCompressedIfBothNodesCan(link: TransferLink, isCompressed: Bool) async throws {
+        try await TemporaryDirectory.with { folder in
+            let target = host("\(folder)/target")
+            let source = host("\(folder)/source", target: target, network: Network(link: link))
+            try await source.install(.empty, as: status(), displaced: .none)
+            try await shell(in: source.folders.data(id), "yes row | head -c 4M > table || true")
+            let sent = try await stage(from: source, number: 1, change: hiddenWrite("table", "1"))
+            try await commit(1, on: target)
+            #expect((sent[0] < 1 << 20) == isCompressed, "\(sent)")
+            try await expectEqual(contents(target), contents(source))
+        }
+    }
+
+    @Test(arguments: [(1e9, false, true), (1e8, false, false), (1e9, true, false)])
+    func filesAreSentWholeOnlyOverAFastFreeLink(rate: Double, isMetered: Bool, isWhole: Bool) async throws {
+        try await TemporaryDirectory.with { folder in
+            let target = host("\(folder)/target")
+            let network = Network(link: TransferLink(compressions: [.zstd], isMetered: isMetered), rate: rate)
+            let source = host("\(folder)/source", target: target, network: network)
+            try await source.install(.empty, as: status(), displaced: .none)
+            try await shell(
+                in: source.folders.data(id),
+                "head -c 4M /dev/urandom > table; yes row | head -c 60M >> table || true; truncate -s 128M table"
+            )
+            try await stage(from: source, number: 1)
+            try await commit(1, on: target)
+            try await shell(in: source.folders.data(id), hiddenWrite("table", "2"))
+            // The new name gives the final pass a large step too.
+            let sent = try await stage(from: source, number: 2, change: isWhole ? "mv table moved" : ":")
+            try await commit(2, on: target)
+            #expect((sent[0] > 4 << 20) == isWhole, "\(sent)")
+            expectEqual(network.measurements.count.withLock { $0 }, isMetered ? 0 : 1)
+            try await shell(in: source.folders.data(id), "diff -r . '\(target.folders.data(id))'")
+            try await expectOrder(VolumeFolders.size(ofDirectory: target.folders.data(id)), <, 70 << 20)
+        }
+    }
+
+    // MARK: Unchanged volumes
+
+    private func equalSnapshot(_ source: HostVolumes, number: Int) async throws -> String? {
+        try await source.findEqualData(of: id, on: .unknown("n2"), token: token(number))?.snapshot
+    }
+
+    /// The result of the check with which a new transfer begins.
+    private func renewableSnapshot(_ source: HostVolumes) async throws -> String? {
+        try await source.withCapture(of: [id], token: token(99)) { _ in try await equalSnapshot(source, number: 99) }
+    }
+
+    /// Updates the copy of a quiet volume, which needs only the first pass.
+    private func refresh(_ target: HostVolumes, from source: HostVolumes, number: Int) async throws {
+        try await source.withCapture(of: [id], token: token(number)) { _ in
+            _ = try await source.send(id, to: .unknown("n2"), token: token(number), isFinal: false) { _ in }
+            try await expectEqual(equalSnapshot(source, number: number), token(number))
+        }
+        try await commit(number, on: target)
+        try await expectEqual(contents(target), contents(source))
+        try await expectEqual(renewableSnapshot(source), token(number))
+    }
+
+    @Test func anyChangeOnEitherSideIsNoticed() async throws {
+        try await withCopy { source, target in
+            let (primary, copy) = (source.folders.data(id), target.folders.data(id))
+            let changes = [
+                (primary, hiddenWrite("small", "2")), (primary, "mv a c; mv b a; mv c b"), (primary, "rm gone"),
+                (primary, "mkdir ../seeds; echo seed > ../seeds/one"), (copy, "rm a/f"), (copy, "truncate -s 1 small"),
+            ]
+            try await refresh(target, from: source, number: 2)
+            for (index, (directory, change)) in changes.enumerated() {
+                try await shell(in: directory, change)
+                try await expectEqual(renewableSnapshot(source), nil)
+                try await refresh(target, from: source, number: 3 + index)
+            }
+            try await expectEqual(renewableSnapshot(host(source.folders.directory, target: target)), nil)
+            try await target.trash(item(50, status()))
+            try await expectEqual(renewableSnapshot(source), nil)
+        }
+    }
+
+    @Test func aWriteToAMappedFileIsAChange() async throws {
+        try await withCopy { source, target in
+            let file = open("\(source.folders.data(id))/small", O_RDWR | O_CLOEXEC)
+            defer { close(file) }
+            let page = try #require(mmap(nil, 4, PROT_WRITE, MAP_SHARED, file, 0))
+            defer { munmap(page, 4) }
+            page.storeBytes(of: 1, as: UInt8.self)
+            try await refresh(target, from: source, number: 2)
+            page.storeBytes(of: 2, as: UInt8.self)
+            try await expectEqual(renewableSnapshot(source), nil)
+        }
+    }
+
+    @Test func aWriteAfterTheBaselineIsAChange() async throws {
+        try await withCopy { source, target in
+            try await refresh(target, from: source, number: 2)
+            try await source.withCapture(of: [id], token: token(3)) { _ in
+                try await expectEqual(equalSnapshot(source, number: 3), token(2))
+                try await shell(in: source.folders.data(id), hiddenWrite("small", "2"))
+                try await expectEqual(equalSnapshot(source, number: 3), nil)
+            }
+        }
+    }
+
+    @Test(arguments: [false, true]) func anInexactFirstPassNeedsTheFinalOne(isStagedFileLost: Bool) async throws {
+        try await withCopy { source, target in
+            try await source.withCapture(of: [id], token: token(2)) { _ in
+                _ = try await source.send(id, to: .unknown("n2"), token: token(2), isFinal: false) { _ in }
+                if isStagedFileLost {
+                    try await shell(in: target.folders.staged(id, token: token(2)), "rm data/a/f")
+                } else {
+                    try await shell(in: source.folders.data(id), hiddenWrite("small", "2"))
+                }
+                try await expectEqual(equalSnapshot(source, number: 2), nil)
+            }
         }
     }
 

@@ -23,8 +23,19 @@ struct SandboxTests {
             return hasCopy ? "1" : nil
         }
 
-        func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws {
-            try await folders.receive(step, of: SandboxTests.id, token: "1", input: input, output: output)
+        func link() -> TransferLink { TransferLink() }
+        func measureRate() -> Double { 0 }
+        func digest(ofSnapshot snapshot: String) -> [UInt8]? { nil }
+
+        func run(
+            _ step: TransferStep,
+            mode: TransferMode,
+            input: @escaping ByteSource,
+            output: @escaping ByteSink
+        )
+            async throws
+        {
+            try await folders.receive(step, mode: mode, of: SandboxTests.id, token: "1", input: input, output: output)
         }
     }
 
@@ -96,6 +107,13 @@ struct SandboxTests {
             let end = try await Sandbox(writable: ["\(directory)/own"]).run("bash", arguments)
             #expect(end.output == "refused\n", "\(end)")
         }
+    }
+
+    @Test func aBackgroundStepHasALowerPriority() async throws {
+        let normal = try await TransferMode().sandbox().run("nice", []).output
+        let background = try await TransferMode(isBackground: true).sandbox().run("nice", []).output
+        let niceness = try #require(Int(normal.dropLast()))
+        #expect(background == "\(min(niceness + 5, 19))\n")
     }
 
     @Test func onlyListedSystemCallsWork() async throws {

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 
 extension Requester {
@@ -15,9 +16,27 @@ extension ChangeRequest {
 
 extension CommandRunner {
     @discardableResult
-    func run(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write? {
+    func run(_ command: AppCommand, _ progress: @escaping CommandProgressHandler) async throws -> AppVersion.Write? {
         try await run(command, by: .admin, progress)
     }
+}
+
+extension CommandProgress {
+    /// The event, if it is about a replica.
+    var ofReplica: SlotProgress? { if case .replica(let event) = self { event } else { nil } }
+}
+
+extension OrchestratorContext {
+    private struct ScriptedBackups: AppBackups {
+        let body: @Sendable () async throws -> String
+
+        func backUp(_ app: String, only volumes: [VolumeID]?, note: (String) -> Void) async throws -> String {
+            try await body()
+        }
+    }
+
+    /// Replaces the backups before deploys with `body`, which returns a backup's id.
+    func backUpApps(with body: @escaping @Sendable () async throws -> String) { connect(ScriptedBackups(body: body)) }
 }
 
 extension SecretCommands {
@@ -52,7 +71,7 @@ extension Orchestrator {
     func create(
         _ app: App,
         keepingScaleOf services: Set<String> = [],
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws -> AppVersion.Write? {
         try await commands.run(.deploy(app, keepingScaleOf: services), progress)
     }
@@ -61,13 +80,13 @@ extension Orchestrator {
     func scale(
         _ name: String,
         to replicas: Int,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws -> AppVersion.Write? {
         try await commands.run(.scale(name, replicas: replicas), progress)
     }
 
     @discardableResult
-    func delete(_ name: String, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write? {
+    func delete(_ name: String, _ progress: @escaping CommandProgressHandler) async throws -> AppVersion.Write? {
         try await commands.run(.delete(name), progress)
     }
 
@@ -77,9 +96,9 @@ extension Orchestrator {
         _ name: String,
         to id: String,
         confirms: Bool = true,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws -> AppVersion.Write? {
-        var request = ChangeRequest(try await commands.rollbackCommand(for: name, to: id))
+        var request = ChangeRequest(try await rollbacks.command(for: name, to: id))
         request.allowsMigratedData = confirms
         return try await commands.run(request, progress)
     }

@@ -4,6 +4,7 @@ import StellarBackup
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import Synchronization
@@ -80,7 +81,7 @@ final class RemedyInterpreter: Sendable {
         case ("why", _): try await daemon.view.why(name, isVerbose: words.contains("--verbose")).forEach(show)
         case ("deploy", []):
             try await run(.deploy(project, extent: name.isEmpty ? nil : DeployExtent(services: [name])))
-        case ("rollback", []): try await run(daemon.apps.commands.rollbackCommand(for: name, to: ""))
+        case ("rollback", []): try await run(daemon.apps.rollbacks.command(for: name, to: ""))
         case ("rollback", ["--with-data"]): try await restore(name) { $0.beforeDeploy = true }
         case ("start", []): try await run(.start(name))
         case ("stop", []): try await run(.stop(name))
@@ -142,11 +143,12 @@ final class RemedyInterpreter: Sendable {
 
     private func show(_ message: String) { outcome.withLock { $0.messages.append(message) } }
 
-    private func report(_ progress: SlotProgress) {
-        switch progress.finding {
+    private func report(_ progress: CommandProgress) {
+        switch progress {
         case .note(let text), .warning(let text), .portChange(let text): show(text)
-        case nil where [.creating, .starting].contains(progress.state): outcome.withLock { $0.hasBegun = true }
-        case .url, nil: break
+        case .replica(let event) where [.creating, .starting].contains(event.state):
+            outcome.withLock { $0.hasBegun = true }
+        case .url, .live, .replica: break
         }
     }
 }

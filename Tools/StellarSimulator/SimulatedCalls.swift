@@ -3,6 +3,7 @@ import StellarAgent
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 

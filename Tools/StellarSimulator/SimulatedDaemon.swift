@@ -4,6 +4,7 @@ import StellarBackup
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem

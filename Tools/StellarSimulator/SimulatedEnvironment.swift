@@ -4,6 +4,7 @@ import StellarCore
 import StellarDaemon
 import StellarNet
 import StellarOrchestrator
+import StellarPlanning
 import StellarProxy
 import StellarState
 import StellarStore
@@ -109,6 +110,20 @@ extension SimulatedEnvironment: OrchestratorEnvironment {
 
     func findHostPaths(_ paths: [String]) -> [String: HostPathContents] { [:] }
 
+    /// Every process uses 64 MiB of its node's capacity.
+    func memory(of replicas: [ContainerID], on nodes: [NodeView]) async -> [String: NodeMemory] {
+        await call(nodes, limit: PeerTimeout.quick) { peer, daemon in
+            let size: UInt64 = 64 << 20
+            let host: SimulatedHost = peer.cluster.hosts[peer.life.index]
+            host.memoryRequests.append(peer.cluster.time)
+            let running: Set<String> = Set(host.running)
+            let total: UInt64 = (daemon.reconciler.node.capacity ?? SimulatedDaemon.largeMachine).memory
+            var memory: NodeMemory = NodeMemory(available: total - min(total, size * UInt64(running.count)))
+            for id in replicas where running.contains(id.description) { memory.replicas[id] = size }
+            return memory
+        }
+    }
+
     func conflicts(with ports: [PublishedPort], on names: Set<String>) async -> [PortConflict] {
         let nodes = nodes().filter { $0.isAvailable && names.contains($0.id) }
         let conflicts = await call(nodes, limit: PeerTimeout.quick) { peer, _ in peer.conflicts(with: ports) }
@@ -148,6 +163,8 @@ extension SimulatedEnvironment: DrainEnvironment {
         guard !targets.isEmpty else { return }
         try? await cluster.clock(of: life).sleep(for: min(cluster.hosts[life.index].requestDuration, timeout))
     }
+
+    func mayHaveClients(ofProcess pid: UInt32) async -> Bool { cluster.time < cluster.hosts[life.index].clientsLeaveAt }
 }
 
 /// Connects the agent of a simulated daemon to the cluster.

@@ -2,6 +2,7 @@ import SeededRandom
 import SimulatedGossip
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 import Synchronization
@@ -70,6 +71,10 @@ final class SimulatedHost: RuntimeBackend, NetworkBackend, FilesBackend, Process
         var listeners: [UInt16: String] = [:]
         /// How long this host's proxy needs to finish its requests to a replica that is draining.
         var requestDuration = Duration.zero
+        /// The simulated time, in nanoseconds, until which this host's replicas have direct clients.
+        var clientsLeaveAt: Int64 = 0
+        /// The simulated times, in nanoseconds, at which a rollout has asked for this host's free memory.
+        var memoryRequests: [Int64] = []
         var isImageDiskFull = false
         var faults = HostFaults()
         var volumeDefect: SimulatedVolumes.Defect?

@@ -2,7 +2,7 @@ import SimulatedGossip
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
-import StellarState
+import StellarPlanning
 
 /// Runs clusters of Stellar daemons in simulated time. It needs no root, no network and no containerd.
 package enum Simulator {

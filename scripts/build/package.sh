@@ -122,5 +122,5 @@ sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@MAINTAINER@/$mai
 echo /etc/stellar.json > "$root/DEBIAN/conffiles"
 (cd "$root" && find lib usr -type f -exec md5sum {} +) > "$root/DEBIAN/md5sums"
 deb=stellar_${version}_$architecture.deb
-dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/$deb" > /dev/null
+dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$dist/$deb" > /dev/null
 echo "$dist/$deb"

@@ -13,7 +13,8 @@ cd "$(dirname "$0")/../.."
 build="binutils ca-certificates git libc6-dev libjemalloc2 libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that lint and the unit tests start.
-unit="bubblewrap curl iproute2 openssl procps python3 restic rsync shellcheck tzdata zstd"
+unit="bubblewrap curl eslint iproute2 mypy node-chalk node-js-yaml node-strip-ansi node-text-table openssl procps python3 python3-pip
+    restic rsync shellcheck tzdata zstd"
 run="bubblewrap ca-certificates containerd containernetworking-plugins iproute2 iptables nftables openssh-client pigz procps restic rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry redis-server redis-tools"
 package="binutils ca-certificates curl dpkg-dev libnghttp2-dev libyaml-dev openssh-client python3"
@@ -23,7 +24,7 @@ test="$unit $run $demo buildah e2fsprogs fish libprotobuf-dev nghttp2-client ope
     python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf sqlite3 strace tmux wireguard-go wireguard-tools zsh"
 full="$test $servers $package chromium chromium-driver golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev
     gunicorn knot knot-dnsutils ldnsutils lego libnss3-tools lintian musl-tools podman prometheus protobuf-compiler
-    protobuf-compiler-grpc python3-flask python3-pip python3-psycopg2 rsyslog serf systemd"
+    protobuf-compiler-grpc python3-flask python3-psycopg2 rsyslog serf systemd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
 bench="$full iperf3 wrk xfsprogs"

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A protoc plugin that writes the method lists and the client's wrappers. scripts/generate/protos.sh runs it.
 
-It generates no access rules: a new method is closed to users until it is listed in MethodAccess.swift.
+It generates no access rules: a new method is closed to users until it has a MethodRule.
 """
 import sys
 

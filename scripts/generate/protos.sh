@@ -23,9 +23,9 @@ generate() {
 
 files() { (cd "$1" && find "$2" -name '*.proto' | sort); }
 
-generate Protos Sources/Internal/StellarAPI/Generated $(files Protos stellar) $(files Protos google)
+generate Protos Sources/Internal/Shared/StellarAPI/Generated $(files Protos stellar) $(files Protos google)
 # The method lists and the client's wrappers.
-protoc -I Protos --plugin=protoc-gen-client=scripts/generate/protoc-gen-client.py --client_out=Sources/Internal/StellarAPI/Generated \
+protoc -I Protos --plugin=protoc-gen-client=scripts/generate/protoc-gen-client.py --client_out=Sources/Internal/Shared/StellarAPI/Generated \
     $(files Protos stellar)
 if [ -d Protos/containerd ]; then
     visibility=Package generate Protos Sources/StellarRuntime/Generated $(files Protos containerd)
@@ -45,4 +45,4 @@ protoc -I Protos --include_imports --descriptor_set_out="$set" $(files Protos st
     echo
     echo '        """'
     echo '}'
-} > Sources/Internal/StellarAPI/Generated/Descriptors.swift
+} > Sources/Internal/Shared/StellarAPI/Generated/Descriptors.swift

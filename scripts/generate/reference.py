@@ -196,7 +196,9 @@ def field_sections(heading, schema, paragraphs, prefix=""):
             require("description" in field, f"the field {name} of {heading} has no description")
             summary, *details = field["description"].split("\n\n")
             label = f"`{name}`"
-            if details or any("properties" in inner for inner in variants(field)):
+            if prefix + name == "build.ulimits":
+                label = link(label, name)
+            elif details or any("properties" in inner for inner in variants(field)):
                 label = link(label, prefix + name)
                 # The members of a service are named without a prefix, as in `health_check`.
                 inner_prefix = "" if name == "services" else f"{prefix}{name}."
@@ -217,6 +219,57 @@ def app_file(_):
     return {"fields": text.replace("`app.secrets`", "`secrets`")}
 
 
+# compose.schema.json
+
+
+def compose_schema():
+    """The x- keys of a compose file, on top of Compose's own schema. x-stellar takes the fields that Compose has no key for."""
+    app = json.loads(read("Docs/app.schema.json"))
+    fields = app["properties"]["services"]["items"]["properties"]
+    translator = read("Sources/StellarCompose/Translation/ServiceTranslator.swift")
+    same, renamed = re.search(r"let composeKeys.*?\[\n(.*?)\]\.map.*?merging\(\[(.*?)\]\)", translator, re.DOTALL).groups()
+    taken = set(re.findall(r'"(\w+)"', same) + re.findall(r'"(\w+)":', renamed))
+
+    def having(properties):
+        return {"properties": properties}
+
+    def each(schema):
+        return {"additionalProperties": schema}
+
+    def only(description, properties):
+        return {"description": description, "type": "object", "additionalProperties": False, "properties": properties}
+
+    def scope(*values):
+        return having({"x-stellar": only("Whether replicas share the data.", {"scope": {"enum": values}})})
+
+    texts = {"type": "array", "items": {"type": "string"}}
+    port = {"anyOf": [{"type": ["string", "integer"]}, fields["endpoints"]["items"]]}
+    schedule = {"anyOf": [{"type": "string"}, only("A cron expression and its time zone.", {"cron": {"type": "string"}, "timezone": {"type": "string"}})]}
+    service = having({
+        "x-ports": {"description": "The proxy's routes, such as `example.com:80/https`.", "anyOf": [port, {"type": "array", "items": port}]},
+        "x-machines": {"description": "The nodes that may run the service.", "anyOf": [{"type": "string"}, texts]},
+        "x-remove": {"description": "In compose.sctl.yaml: the items to take out of the service's lists.", "type": "object"},
+        "x-stellar": only("The settings that Compose has no key for.", {name: field for name, field in fields.items() if name not in taken}),
+        "volumes": {"items": scope("app")},
+        "triggers": only("When a job runs.", {"manual": {"type": "boolean"}, "schedule": {"anyOf": [schedule, {"type": "array", "items": schedule}]}}),
+    })
+    reference = {"$ref": "#/definitions/service"}
+    schema = {
+        "$schema": app["$schema"],
+        "title": "Compose file with Stellar's extensions",
+        "allOf": [{"$ref": "https://raw.githubusercontent.com/compose-spec/compose-go/master/schema/compose-spec.json"}],
+        "definitions": {"service": service},
+        "properties": {
+            "services": each(reference),
+            "x-jobs": {"description": "Scheduled and manual jobs. Each takes the keys of a service, and `triggers`.", **each(reference)},
+            "x-stellar": only("The settings of the whole app.", {"labels": app["properties"]["labels"]}),
+            "volumes": each(scope("app", "replica")),
+            "secrets": each(having({"x-generate": {"description": "Generates a random value at the first deploy.", "type": "boolean"}})),
+        },
+    }
+    return json.dumps(schema, indent=2, ensure_ascii=False) + "\n"
+
+
 # Configuration.md
 
 
@@ -233,7 +286,7 @@ def configuration(binaries):
 
 
 def http_routes():
-    source = read("Sources/Internal/StellarGateway/Route+Table.swift")
+    source = read("Sources/Internal/Daemon/Features/StellarGateway/Route+Table.swift")
 
     def parameter(labelled):
         kind = strings(labelled.get("type", '"string"'))[0] + ", required" * ("isRequired" in labelled)
@@ -241,7 +294,7 @@ def http_routes():
 
     shared = {
         name: parameter(next(calls(rest, "Parameter"))[2])
-        for name, rest in re.findall(r"static let (\w+) = (?=(Parameter\(.*))", source, re.DOTALL)
+        for name, rest in re.findall(r"static let (\w+)(?:: Parameter)? = (?=(Parameter\(.*))", source, re.DOTALL)
     }
     rows = []
     for function, unlabelled, labelled in calls(source, r"\w+"):
@@ -264,7 +317,7 @@ def api(_):
 
 
 def metrics(_):
-    directory = "Sources/Internal/StellarMonitoring"
+    directory = "Sources/Internal/Daemon/Features/StellarMonitoring"
     source = read(f"{directory}/Metric.swift")
     lists = dict(re.findall(r"static let (\w+) = (\[.*\])", source))
     values = {}
@@ -325,10 +378,10 @@ def main(arguments):
     binaries = Path(arguments[0]).resolve() if arguments else ROOT / os.environ.get("STELLAR_BUILD", ".build/debug")
 
     status = 0
-    for name in PAGES:
-        page = ROOT / "Docs/Reference" / name
+    for page in [ROOT / "Docs/Reference" / name for name in PAGES] + [ROOT / "Docs/compose.schema.json"]:
+        name = page.name
         try:
-            text = render(name, binaries)
+            text = render(name, binaries) if name in PAGES else compose_schema()
             if not is_check:
                 page.write_text(text, encoding="utf-8")
             require(page.exists() and read(page) == text, "the page is out of date")

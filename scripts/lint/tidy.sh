@@ -23,15 +23,18 @@ mapfile -t swift < <(project_files '*.swift' | grep -v /Generated/)
 # imports MODULE-REGEX FILE...: prints the matching imports, with any attributes or access level, and of any declaration.
 imports() { grep -HnE "^ *(@[A-Za-z_()]+ |[a-z]+ )*import ([a-z]+ )?($1)(\.[A-Za-z_.]+)? *(//.*)?\$" "${@:2}"; }
 
-imports 'Foundation(Networking|XML|Internationalization)?' "${swift[@]}" | grep -v '^Sources/Internal/StellarPlatform/.*// why:' |
+imports 'Foundation(Networking|XML|Internationalization)?' "${swift[@]}" |
+    grep -v '^Sources/Internal/Shared/StellarPlatform/.*// why:' |
     breach 'full Foundation puts 46 MB of ICU into the binary; import FoundationEssentials'
 grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@unchecked Sendable|[^a-z]as! ' "${sources[@]}" |
     grep -v '// why:' | breach 'justify each trap or unchecked construct on the same line ("// why: …")'
+grep -nE '\bSIMD[0-9]' "${sources[@]}" |
+    breach "Swift 6.3's optimizer can make the frame of an async function too small for a vector of over 16 bytes; use a struct"
 grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describe it in an issue'
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Net,Runtime} \
-    Sources/Internal/Stellar{Agent,Daemon,Monitoring,Host,Peers,Planning,Proxy,State,System,Volumes} |
+    Sources/Internal/Daemon/{StellarDaemon,Base/StellarSystem,Control,Node,Features/Stellar{Monitoring,Proxy}} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
@@ -44,7 +47,7 @@ grep -nE '\bassert(ionFailure)?\(' "${sources[@]}" | breach 'CI tests the releas
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 
-grep -nE '["/]\.(staging|trash)["/]' "${sources[@]}" | grep -v '^Sources/Internal/StellarVolumes/' |
+grep -nE '["/]\.(staging|trash)["/]' "${sources[@]}" | grep -v '^Sources/Internal/Daemon/Node/StellarVolumes/' |
     breach 'only StellarVolumes knows the layout of the volumes directory; use VolumeFolders'
 
 # Help texts are usage lines, multi-line strings, sctl's 'quoted' commands, and the descriptions of fields, settings and metrics.
@@ -64,8 +67,25 @@ printf '%s\n' "${sources[@]}" | grep '^Sources/' | xargs perl -ne 'print "$ARGV:
 imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
+# The folders of Sources/Internal are levels. SwiftPM would accept an import of any module that happens to be built already.
+# above FOLDER OTHER...: prints the imports in FOLDER of the modules that are directly in the others.
+above() {
+    local modules
+    modules=$(cd Sources/Internal && find "${@:2}" -mindepth 1 -maxdepth 1 -name 'Stellar*' -printf '%f|')
+    imports "${modules%|}" -r "Sources/Internal/$1" --include='*.swift'
+}
+{
+    above Daemon Sctl
+    above Daemon/Features Daemon
+    above Daemon/Node Daemon Daemon/Features
+    above Daemon/Control Daemon Daemon/{Features,Node}
+    above Daemon/Base Daemon Daemon/{Features,Node,Control}
+    above Sctl Daemon Daemon/{Features,Node,Control,Base}
+    above Shared Sctl Daemon Daemon/{Features,Node,Control,Base}
+} | breach "do not import from a higher folder, or from the other program's (Docs/Internals/Architecture.md)"
+
 # StellarPlanning is pure. It needs FoundationEssentials only for JSON, and two plain values of the store.
-planning=Sources/Internal/StellarPlanning
+planning=Sources/Internal/Daemon/Control/StellarPlanning
 imports '[A-Z_][A-Za-z0-9_]*' -r $planning --include='*.swift' |
     grep -vE 'import (StellarCore|struct StellarStore\.StoreStamp|enum StellarStore\.StoreLimits)$' |
     grep -vE '/StoredValue\.swift:[0-9]+:import FoundationEssentials$' |
@@ -73,10 +93,11 @@ imports '[A-Z_][A-Za-z0-9_]*' -r $planning --include='*.swift' |
 grep -rnP '^(?:(?!//).)*\b(async|await)\b' $planning --include='*.swift' |
     breach 'StellarPlanning has no async code; pass in the values that a decision needs'
 
-imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose} Sources/Internal/Stellar{API,CLI,Limits,RPC,RPCProtobuf,Transfer} \
-    --include='*.swift' --exclude-dir=Generated | breach 'sctl also builds on macOS; import StellarPlatform'
+imports 'Glibc|FoundationEssentials' -r Sources/Stellar{Client,Compose} \
+    Sources/Internal/{Sctl,Shared/Stellar{API,Limits,RPC,RPCProtobuf,Transfer}} --include='*.swift' --exclude-dir=Generated |
+    breach 'sctl also builds on macOS; import StellarPlatform'
 
-project_files 'Sources/Internal/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
+project_files 'Sources/Internal/Daemon/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
     grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 
 # A small Swift program measures functions. Rebuild it if its sources have changed.

@@ -19,7 +19,10 @@ target=$(realpath "$1")
 cd "$(dirname "$0")/../.."
 checkout=$PWD
 cache=$PWD/.build/newest
-packages=(caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io pebble)
+packages=(
+    caddy containerd containernetworking-plugins docker-buildx docker-cli docker-compose docker.io pebble
+    golang-github-compose-spec-compose-go-dev
+)
 
 command -v apt-get > /dev/null || fail "cannot download the packages: this machine has no apt-get"
 mirror=$(debian_mirror) || fail "cannot download the packages: apt's sources have no Debian mirror"

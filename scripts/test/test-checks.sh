@@ -46,7 +46,7 @@ popd > /dev/null
 # The project's rules. Most source files are left out, to make the many runs quick.
 
 git rm -qf --cached 'Sources/*.swift' 'Tests/*.swift' 'Tools/*.swift'
-git add Sources/StellarCore/AppFile/AppFile.swift Sources/Internal/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
+git add Sources/StellarCore/AppFile/AppFile.swift Sources/Internal/Daemon/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
 printf '%s\n' '*.swift' '!Planted.swift' > .git/info/exclude
 
 # rule TEXT DIRECTORY CODE
@@ -56,11 +56,12 @@ rule() {
 }
 lines() { seq -f '    _ = %g' "$1"; }
 
-daemon=Sources/Internal/StellarDaemon
+daemon=Sources/Internal/Daemon/StellarDaemon
 check "tidy.sh passes without a fault" scripts/lint/tidy.sh
 rule 'full Foundation' Sources/StellarNet 'import Foundation'
 rule 'full Foundation' Tests '@preconcurrency private import struct Foundation.URL  // A comment'
 rule 'justify each trap' Sources/StellarNet 'let value = try! read()'
+rule 'too small for a vector' Sources/StellarNet 'let sum: SIMD4<UInt64> = .zero'
 rule 'finish it' Sources/StellarNet '// TODO: this'
 rule 'use ProcFile' Sources/StellarNet 'let text = files.contents(atPath: "/proc/mounts")'
 rule 'a combining mark' Sources/StellarNet 'let parts = path.split(separator: "/")'
@@ -69,8 +70,10 @@ rule 'prints no values' Tests '#expect(try await node.run("ps").status == 0)'
 rule 'use invariant' Sources/StellarNet 'assert(count > 0)'
 rule 'over 700 lines' Sources/StellarNet "$(lines 701)"
 rule 'StellarCore imports nothing' Sources/StellarCore 'import Dispatch'
-rule 'StellarPlanning imports only' Sources/Internal/StellarPlanning 'import StellarStore'
-rule 'StellarPlanning has no async' Sources/Internal/StellarPlanning 'func load() async {}'
+rule 'StellarPlanning imports only' Sources/Internal/Daemon/Control/StellarPlanning 'import StellarStore'
+rule 'higher folder' Sources/Internal/Daemon/Control/StellarState 'package import StellarProxy'
+rule 'higher folder' Sources/Internal/Sctl/StellarCLI 'import StellarSystem'
+rule 'StellarPlanning has no async' Sources/Internal/Daemon/Control/StellarPlanning 'func load() async {}'
 rule 'special-case the local node' $daemon/Apps 'let isLocal = node.isSelf'
 rule 'long has 71 lines' Sources/StellarNet "func long() {"$'\n'"$(lines 69)"$'\n}'
 echo 'let  value=1' > Sources/Planted.swift
@@ -80,6 +83,20 @@ git rm -qf --cached '*.sh'
 printf '%s\n' '*.sh' '!planted.sh' >> .git/info/exclude
 printf '#!/bin/sh\ncd /nowhere\n' > planted.sh
 detects SC2164 scripts/lint/check-shell.sh
+
+# planted FILE CODE TEXT
+planted() {
+    printf '%s\n' "$2" > "$1"
+    detects "$3" scripts/lint/check-scripts.sh
+}
+planted Tests/planted.py 'import os' F401
+planted scripts/planted.py $'def double(x):\n    return 2 * x' no-untyped-def
+planted Dashboard/planted.js 'planted(window?.name);' no-undef
+printf 'def double(x):\n    return 2 * x\n' > Tests/planted.py
+printf 'def double(x: int) -> int:\n    return 2 * x\n' > scripts/planted.py
+echo 'export const name = window?.name ?? 1;' > Dashboard/planted.js
+check "check-scripts.sh accepts clean files, and a test without annotations" scripts/lint/check-scripts.sh
+git clean -qdf
 
 : > .git/info/exclude
 git add --all

@@ -67,6 +67,18 @@ for program in Embedding AppInCode; do quietly build --product $program; done
 check "a user of StellarCore downloads no other package" test "$(downloads)" = stellar
 check "another library names the trait that it needs" refused 'Add traits: ["Libraries"]' build --product LoadCompose
 
+# A user of MergedProject.
+sed -i 's/traits: \[\]/traits: ["Compose"]/; s/"LoadCompose"/"PrintCompose"/' "$work/user/Package.swift"
+quietly retry swift package "${user[@]}" resolve
+quietly build --product PrintCompose
+check "the trait Compose brings one package" test "$(downloads)" = "stellar swift-system"
+printer=$work/user/.build/debug/PrintCompose
+check "the trait Compose links no OpenSSL" test -z "$(readelf -d "$printer" | grep -E 'libssl|libcrypto')"
+mkdir "$work/shop"
+echo 'services: {web: {image: "nginx:${TAG:-1}", cpuset: "0", ports: ["8080:80"]}}' > "$work/shop/compose.yaml"
+check "it prints a project that Stellar cannot run" test "$(TAG=2 "$printer" "$work/shop" |
+    jq -r '.services.web as $web | "\(.name) \($web.image) \($web.cpuset) \($web.ports[0].published)"')" = "shop nginx:2 0 8080"
+
 # A user of the other libraries.
 sed "s|name: \"stellar\", path: \"../..\"|$dependency|" Examples/Embedding/Package.swift > "$work/user/Package.swift"
 quietly retry swift package "${user[@]}" resolve

@@ -77,13 +77,13 @@ copy_sources() {
     find "$work/sources/$1" -name '*.swift' -exec sed -i 's/canImport(Glibc)/false/g; s/canImport(FoundationEssentials)/false/g' {} +
 }
 
-# typecheck MODULE: checks the copy with the settings of Package.swift, and writes its module for those that import it.
+# typecheck MODULE [TRAIT]: checks the copy with the settings of Package.swift, and writes its module for those that import it.
 typecheck() {
     local arguments
     mapfile -t arguments < <(
         target "$1" '.settings[].kind | (.swiftLanguageMode // empty | "-swift-version", ._0),
             (.enableUpcomingFeature // empty | "-enable-upcoming-feature", ._0)'
-        package '.traits[].name | select(. != "default") | "-D\(.)"'
+        package --arg only "${2:-}" '.traits[].name | select(. != "default" and ($only == "" or . == $only)) | "-D\(.)"'
         target "$1" 'select(.type != "executable") | "-parse-as-library"'
         find "$work/sources/$1" -name '*.swift' -not -path '*.docc/*' | sort
     )
@@ -104,6 +104,9 @@ for module in $(modules); do
     [ $failures = 0 ] || exit 1
 done
 [ -e "$work/modules/sctl.swiftmodule" ] || { echo "test-macos-types: did not find sctl in the output of SwiftPM" >&2; exit 1; }
+
+rm "$work/modules/StellarTransfer.swiftmodule"
+for module in StellarPlatform StellarCompose; do check "$module with only the trait Compose" typecheck $module Compose; done
 
 check "finds a member that only Linux has" finds "has no member 'st_mtim'" 'func planted(_ file: stat) { _ = file.st_mtim }'
 check "finds a C type of another size" finds "'mode_t' (aka 'UInt16')" 'func planted(_ file: stat) -> UInt32 { file.st_mode }'

@@ -372,7 +372,8 @@ runs_version() { has "$2" "$machines" "site$1" run curl -fsS -m 5 "http://192.16
 write_till() {
     mkdir -p "$work/till/sites"
     cd "$work/till"
-    printf 'FROM debian:12-slim\nWORKDIR /app\nCOPY . .\nCMD ["gunicorn", "--bind", "0.0.0.0:8000", "app:app"]\n' > Dockerfile
+    # With --preload, a broken version never opens its port. Its site is then never live, so the next wave cannot begin.
+    printf 'FROM debian:12-slim\nWORKDIR /app\nCOPY . .\nCMD ["gunicorn", "--preload", "--bind", "0.0.0.0:8000", "app:app"]\n' > Dockerfile
     cat > app.py << 'END'
 import os, psycopg2
 from contextlib import closing

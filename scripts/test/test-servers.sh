@@ -159,7 +159,7 @@ deploys_from_ci() {
     local login
     login=$(sctl access grant ci --role deploy --apps 'hello')
     mkdir "$work/action"
-    tar -C "$checkout" -c Packaging Sources/Internal/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
+    tar -C "$checkout" -c Packaging Sources/Internal/Shared/StellarAPI/StellarVersion.swift | tar -C "$work/action" -x
     readme_block yaml | sed s/hello.example/ci.example/ > "$SERVERS_DIR/laptop/root/home/alice/compose.yaml"
     refused "'public-key'" laptop env LOGIN="$login" PULL=all RELEASE= PUBLIC_KEY= "$work/action/Packaging/action.sh"
     has https://ci.example.com laptop runuser -u alice -- env -C /home/alice HOME=/home/alice PATH=/usr/bin RUNNER_TEMP=/home/alice/job \

@@ -36,6 +36,8 @@ from test_runner import EVENTS, Job, Runner
 
 INTEGRATION = "IntegrationTests"
 SIMULATIONS = "SimulationTests"
+# The targets that plain `swift test` leaves out (TestDefaults.swift).
+LONG_TARGETS = (INTEGRATION, SIMULATIONS, "GossipPeerTests")
 # Starting the test binary takes longer than most unit suites, so several share a process.
 BATCH_SIZE = 8
 # The batch sizes of the targets with slower suites, in the order in which they start. Short suites fill the end of the run.
@@ -70,7 +72,7 @@ def script(command, *arguments, minutes=20):
 
 
 def lint():
-    return [script(f"scripts/lint/{name}") for name in ("format.sh --lint", "tidy.sh", "check-shell.sh")]
+    return [script(f"scripts/lint/{name}") for name in ("format.sh --lint", "tidy.sh", "check-shell.sh", "check-scripts.sh")]
 
 
 def all_targets(without=()):
@@ -135,8 +137,10 @@ class Build:
         if can_isolate():
             command = ["scripts/test/isolate.sh"] + command
         tags = set().union(*(self.tags[test] for test in tests))
-        checks_data = name.startswith(DATA_TARGETS) or "checksData" in tags
-        return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags, checks_data=checks_data)
+        return Job(name, command, environment={"NO_COLOR": "1", **environment}, tags=tags, checks_data=self.checks_data(tests))
+
+    def checks_data(self, tests):
+        return any(test.startswith(DATA_TARGETS) or "checksData" in self.tags.get(test, ()) for test in tests)
 
     def suites(self, is_wanted, label="", **environment):
         """One job for each suite or batch of suites, with those of its tests for which `is_wanted(name, tags)` is true."""
@@ -160,10 +164,10 @@ class Build:
         command = ["scripts/test/isolate.sh", "env", "-u", "STELLAR_TEST_ISOLATED", "-u", "STELLAR_REQUIRE"]
         command += ["STELLAR_RELEASE=1", "swift", "test", "--skip-build", "-c", "release"]
         command += ["--scratch-path", ".build-release", "--event-stream-version", "0", "--event-stream-output-path", EVENTS]
-        return Job("swift test", command, minutes=40, environment={"NO_COLOR": "1"}, counts_tests=False)
+        return Job("swift test", command, minutes=40, environment={"NO_COLOR": "1"}, reports_skips=False)
 
     def checks(self):
-        binaries = [f"{self.products}/{name}" for name in ("stellar", "sctl", "stellar-log")]
+        binaries = [f"{self.products}/{name}" for name in ("stellar", "sctl")]
         return [
             script("Fuzz/typecheck.sh"),
             script("scripts/generate/reference.py --check"),
@@ -237,15 +241,23 @@ def full(runner):
     build = Build(runner, all_targets(), is_release=True, beside=beside)
     journey = script(f"{DEBIAN_13} scripts/test/test-servers.sh readme")
     journey.checks_data = True
-    jobs = [journey, build.swift_test(), script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
+    plain = build.swift_test()
+    jobs = [journey, plain, script("scripts/test/test-demo.sh"), script("scripts/test/test-checks.sh")]
     jobs += [script("scripts/lint/check-tail-calls.sh", f"{build.products}/stellar", f"{build.products}/sctl")]
     jobs += [script("scripts/generate/docs.sh"), script("scripts/test/test-macos-types.sh")]
     if not newest.skipped and not newest.failed:
         jobs += downloads.with_newest(build, lambda name, tags: tags & {"needsNewest", "alsoNewest"})
-    jobs += build.suites(lambda name, tags: "needsNewest" not in tags)
-    runner.stage_with_reruns("tests", jobs + build.checks())
+    jobs += build.suites(lambda name, tags: name.startswith(LONG_TARGETS) and "needsNewest" not in tags)
+
+    def remaining_unit_tests():
+        """The runner gets here long after `swift test` has ended, so it need not repeat what has passed there."""
+        passed = set(plain.passed)
+        yield from build.suites(lambda name, tags: not name.startswith(LONG_TARGETS) and name not in passed and "needsNewest" not in tags)
+
+    runner.stage_with_reruns("tests", itertools.chain(jobs, remaining_unit_tests(), build.checks()))
+    plain.checks_data = build.checks_data(plain.failed)
     cited = set(re.findall(r"`(\w+Tests)\b", Path("Docs/Concepts/Guarantees.md").read_text("utf-8")))
-    for job in jobs:
+    for job in runner.jobs:
         skipped = [test for test in job.skipped if test.split("/")[0].split(".")[-1] in cited]
         job.failed += [f"{test} was skipped, but Guarantees.md cites its suite" for test in skipped]
 

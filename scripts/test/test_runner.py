@@ -46,8 +46,8 @@ class Job:
     tags: set = field(default_factory=set)
     # Whether a failure may mean lost or wrong data.
     checks_data: bool = False
-    # False if other jobs run the same tests, so that this one counts as a single test.
-    counts_tests: bool = True
+    # False if other jobs run the tests that this one skips.
+    reports_skips: bool = True
     has_crashed: bool = False
     output: str = ""
     passed: list = field(default_factory=list)
@@ -59,7 +59,7 @@ class Job:
 
     def again(self):
         """The same job, without its results."""
-        return Job(self.name, self.command, self.minutes, self.environment, counts_tests=self.counts_tests)
+        return Job(self.name, self.command, self.minutes, self.environment, reports_skips=self.reports_skips)
 
     @property
     def file_name(self):
@@ -96,8 +96,8 @@ class Job:
         self.failed = names(failed) + [f"{test} did not finish" for test in names(tests - ended - skipped - failed)]
         if not tests:
             self.failed.append("found no tests")
-        if not self.counts_tests:
-            self.passed, self.skipped = [self.name] * bool(self.passed), []
+        if not self.reports_skips:
+            self.passed, self.skipped = [test for test in self.passed if test not in self.skipped], []
 
     def read_lines(self, text):
         self.passed = re.findall(r"^ok    (.*)", text, re.MULTILINE)
@@ -199,8 +199,9 @@ class Runner:
 
     def stage_with_reruns(self, name, jobs):
         """Runs the jobs, and then each failed one again, alone."""
+        earlier = len(self.jobs)
         self.stage(name, jobs)
-        pairs = [(job, job.again()) for job in jobs if job.failed]
+        pairs = [(job, job.again()) for job in self.jobs[earlier:] if job.failed]
         if pairs:
             self.stage("failed suites again, one at a time", [second for _, second in pairs], workers=1)
         for first, second in pairs:

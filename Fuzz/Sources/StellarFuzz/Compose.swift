@@ -6,7 +6,7 @@ private struct FuzzedFiles: ProjectFiles {
     struct Missing: Error {}
 
     func enterProject(at directory: String) {}
-    func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
+    func realPath(of path: String) -> String? { path }
     func exceedsUploadLimit(_ path: String) -> Bool { false }
     func names(in directory: String) -> [String] { contents.keys.compactMap(\.pathParts.last) }
     func repository(containing directory: String) -> String? { nil }

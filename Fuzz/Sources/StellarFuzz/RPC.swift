@@ -83,6 +83,7 @@ private func perform(
     case .trailersOnly(let id, let fields): session.submitTrailersOnly(id, fields)
     case .reset(let id, let code): session.reset(id, code)
     case .credit(let id, let count), .deliver(let id, _, let count): session.consume(id, count)
+    case .widen(let id, let size): session.widen(id, to: size)
     case .creditConnection(let count): session.consumeConnection(count)
     case .ping(let payload): session.ping(payload)
     case .announceGoAway: session.announceGoAway()

@@ -17,6 +17,8 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "deframer": fuzzDeframer,
     "dns": fuzzDNS,
     "files": fuzzFiles,
+    "folder": fuzzFolder,
+    "copy": fuzzCopy,
     "seeds": fuzzSeeds,
     "gateway": fuzzGateway,
     "graphs": fuzzGraphs,

@@ -34,6 +34,8 @@ public enum DeployEvent: Sendable, Hashable {
         public var reason: String?
         /// The last lines of output of a failed replica, oldest first.
         public var log: [String]
+        /// Set if the new version serves, and only its watch is left. The event then stands for all of ``Live/services``.
+        public var live: Live?
         package var restingState: String?
 
         fileprivate init(_ progress: ApplicationProgress, of id: ContainerID, state known: ReplicaState) {
@@ -62,6 +64,31 @@ public enum DeployEvent: Sendable, Hashable {
             self.state = state
             self.reason = reason
             self.log = log
+        }
+    }
+
+    /// A new version that serves while the cluster watches it.
+    ///
+    /// The change can still fail. It can also succeed without this news, as when it has no watch or the app is slow to answer.
+    public struct Live: Sendable, Hashable {
+        /// The services that the change has started, as `APP.SERVICE`.
+        public var services: [String]
+        /// The URLs that have answered through the proxy, except those that lack a certificate or a DNS record.
+        public var urls: [DeployResult.ServiceURL]
+        /// The time until the watch ends.
+        public var remainingWatch: Duration
+
+        fileprivate init(_ live: ApplicationLive) {
+            services = live.services
+            urls = live.urls.map { DeployResult.ServiceURL($0) }
+            remainingWatch = .milliseconds(live.remainingWatchMilliseconds)
+        }
+
+        /// Creates a value, as for a test.
+        public init(services: [String], urls: [DeployResult.ServiceURL] = [], remainingWatch: Duration) {
+            self.services = services
+            self.urls = urls
+            self.remainingWatch = remainingWatch
         }
     }
 
@@ -113,7 +140,11 @@ public enum DeployEvent: Sendable, Hashable {
     }
 
     init?(_ progress: ApplicationProgress) {
-        if let state = PullState(rawValue: progress.layerStatus) {
+        if let service = progress.live.services.first {
+            var status: Status = Status(service: service, state: .running)
+            status.live = Live(progress.live)
+            self = .status(status)
+        } else if let state = PullState(rawValue: progress.layerStatus) {
             self = .pull(Pull(progress, state: state))
         } else if let id = ContainerID(progress.replica), let state = ReplicaState(apiWord: progress.state) {
             self = .status(Status(progress, of: id, state: state))
@@ -135,6 +166,10 @@ public struct DeployResult: Sendable, Hashable {
         /// The HTTP status of a GET request (RFC 9110, section 15); nil if there was no request or no response.
         public var status: Int?
 
+        fileprivate init(_ url: ApplicationResult.URL) {
+            self.init(service: url.service, url: url.url, status: url.status == 0 ? nil : Int(url.status))
+        }
+
         /// Creates a value, as for a test.
         public init(service: String, url: String, status: Int? = nil) {
             self.service = service
@@ -155,9 +190,7 @@ public struct DeployResult: Sendable, Hashable {
     init(_ result: ApplicationResult) {
         app = result.app
         version = Int(result.version)
-        urls = result.urls.map {
-            ServiceURL(service: $0.service, url: $0.url, status: $0.status == 0 ? nil : Int($0.status))
-        }
+        urls = result.urls.map { ServiceURL($0) }
         warnings = result.warnings
     }
 

@@ -9,8 +9,8 @@ struct DeployFollower<Time: Clock<Duration>> {
     let client: ClusterClient
     let app: String
     let clock: Time
-    /// Whether the deploy may add a password or another restriction. Only the node that runs it checks that all proxies have it.
-    var mayRestrictAccess: Bool = false
+    /// Whether the deploy keeps out visitors who could get in. Only the node that runs it checks that all proxies do so.
+    let restrictsAccess: Bool
     /// The pause between two queries.
     private let period = Duration.seconds(1)
     /// How long the outcome may stay unknown before the connection's error is thrown. A daemon restarts within this time.
@@ -97,7 +97,7 @@ struct DeployFollower<Time: Clock<Duration>> {
         guard entry.failure == nil, !lacksService, reachable.allSatisfy({ $0.isReady || $0.state == .stopped }) else {
             return nil
         }
-        guard !mayRestrictAccess else {
+        guard !restrictsAccess else {
             throw failure(
                 .waitingForNode,
                 "is deployed, but a node may lack its new restrictions. To check that, deploy again"

@@ -7,7 +7,7 @@ import SwiftProtobuf
 package struct DeployLookups: Sendable {
     let client: ClusterClient
     private var app: String
-    private var buildTarget: Task<(tool: ImageTool, platform: String), any Error>?
+    private(set) var buildTarget: BuildTarget?
     private var knownApp: ApplicationApp??
     private var knownImageNames: Set<String>?
     private var knownImages: [String: ImagesLookUpResponse] = [:]
@@ -18,17 +18,8 @@ package struct DeployLookups: Sendable {
     }
 
     /// Starts to find the builder and the nodes' platform, so that this overlaps with the other requests.
-    package mutating func expectBuilds(with builder: LocalBuilder) { _ = target(of: builder) }
-
-    mutating func target(of builder: LocalBuilder) -> Task<(tool: ImageTool, platform: String), any Error> {
-        let task =
-            buildTarget
-            ?? Task { [client] in
-                async let platforms = client.query { try await $0.images.platforms().platforms }
-                return try await (ImageTool.forBuilding(builder.program), platforms.first ?? "")
-            }
-        buildTarget = task
-        return task
+    package mutating func expectBuilds(with builder: LocalBuilder) {
+        buildTarget = BuildTarget(for: builder, client: client)
     }
 
     /// Adds the files that the project's app was last deployed from to the options.

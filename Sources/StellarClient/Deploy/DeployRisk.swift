@@ -184,27 +184,6 @@ extension PublishedPort.Place {
 }
 
 extension App {
-    /// Whether a deploy may have the risk ``DeployRisk/Kind/splitData``, so that the cluster must be asked.
-    func maySplitData(since deployed: App?) -> Bool {
-        services.contains { service in
-            let old: Service? = deployed?.service(named: service.name)
-            var expected: Service = service
-            expected.volumes += old?.volumes.filter(\.isOfImage) ?? []
-            return old?.hasSplitData != true && (service.mayHaveSeveralReplicas || old?.mayHaveSeveralReplicas == true)
-                && !implicitReplicaVolumes(of: expected).isEmpty
-        }
-    }
-
-    /// Whether a deploy may have the risk ``DeployRisk/Kind/migratedData``. That takes a step with another image or command.
-    func mayReturnToOlderSteps(since deployed: App) -> Bool {
-        func programs(of service: Service?) -> [[String]] {
-            service?.deployRuns.map { [$0.image] + $0.process.command + $0.process.args } ?? []
-        }
-        return services.contains {
-            !$0.deployRuns.isEmpty && programs(of: $0) != programs(of: deployed.service(named: $0.name))
-        }
-    }
-
     /// Says what happens to the services and steps that rely on a global service with a volume on each node.
     package var warningsAboutGlobalData: [String] {
         services.filter { $0.isGlobal && $0.volumes.contains { !$0.readOnly } }.compactMap { global in

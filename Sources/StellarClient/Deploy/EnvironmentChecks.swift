@@ -21,6 +21,20 @@ extension ComposeProject {
         }
     }
 
+    /// The file that a service's build would need in place of `.env`; nil if Docker would not give it one either. Blocking.
+    func envFile(forBuildOf service: Service) -> BuildEnvFile? {
+        guard let environment, let build = service.build, !LexicalPath.isRemote(build.context),
+            let top = directory.realPath,
+            let context = LexicalPath.absolute(build.context, in: directory).realPath, top.isPath(atOrBelow: context),
+            let source = try? document.reader.resolve("\(top)/.env.\(environment)"),
+            document.reader.kind(of: source) == .file, !isTrackedByGit("\(top)/.env")
+        else { return nil }
+        let dockerfile: String = LexicalPath.absolute(build.dockerfile ?? "Dockerfile", in: context)
+        let ignored: IgnoreFile = IgnoreFile(firstOf: ["\(dockerfile).dockerignore", "\(context)/.dockerignore"])
+        let path: String = "\(top)/.env".path(inside: context)
+        return ignored.surelyExcludes(path) ? nil : BuildEnvFile(source: source, path: path, ignored: ignored)
+    }
+
     /// The paths of all site files, if this is a site or an environment. Its images are for other sites too. Blocking.
     var siteFiles: [String] {
         guard site != nil || environment != nil else { return [] }

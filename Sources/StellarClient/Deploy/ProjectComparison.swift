@@ -38,11 +38,19 @@ struct ProjectComparison {
             let local = uses.filter { untrackedFiles.contains($0.file ?? "") }
             let origin: Origin = local.isEmpty ? .shared : local.contains(where: \.isOfService) ? .serviceFile : .file
             let values = Set(uses.compactMap(\.value)).sorted().joined(separator: "\0")
-            // 32 bits show a change, but identify no password that is worth having.
-            provenance.inputs[name] =
-                "\(origin.rawValue)" + Digest.sha256(Array("\(app) \(name) \(values)".utf8)).prefix(4).hexadecimal
+            provenance.inputs[name] = Self.input(values, named: name, of: app, from: origin)
         }
         if let commit, let running = old?.commit { relation = commit.relation(to: running, in: directory) }
+    }
+
+    /// 32 bits show a change, but identify no password that is worth having.
+    private static func input(_ value: String, named name: String, of app: String, from origin: Origin) -> String {
+        "\(origin.rawValue)" + Digest.sha256(Array("\(app) \(name) \(value)".utf8)).prefix(4).hexadecimal
+    }
+
+    /// A value for `Provenance.inputs` whose change raises no question.
+    static func sharedInput(_ value: String, named name: String, of app: String) -> String {
+        input(value, named: name, of: app, from: .shared)
     }
 
     private static var hostName: String {

@@ -29,7 +29,7 @@ struct ProjectContent: Sendable {
     }
 
     /// The files that must be pushed, by the provisional name of their image.
-    private var pending: [ImageReference: (source: String, files: LocalSeed)] = [:]
+    private var pending: [ImageReference: (source: String, files: LocalSeed, hasBase: Bool)] = [:]
 
     init() {}
 
@@ -43,13 +43,12 @@ struct ProjectContent: Sendable {
 
     /// Reads the files, and names their images in the project's app. Changes nothing in the cluster.
     ///
-    /// - Parameter fromDocker: Whether the project is moving from Docker, whose copies of the mounts that are large or
-    ///   empty here then become volumes.
+    /// - Parameter isImported: Whether a service's mount becomes a volume, because its files come from elsewhere.
     init(
         preparing project: inout ComposeProject,
         over deployed: App?,
         _ api: APIClient,
-        fromDocker: Bool,
+        isImported: (Volume, Service) -> Bool,
         cacheDirectory: String?,
         prompts: inout DeployQuestions
     ) async throws {
@@ -59,11 +58,7 @@ struct ProjectContent: Sendable {
         for mount in project.document.contentMounts {
             guard let index = project.app.services.firstIndex(where: { $0.name == mount.service }) else { continue }
             let service = project.app.services[index]
-            let isLarge = service.mounts.contains { $0.contentPath == mount.volume.source }
-            let kind = project.document.reader.kind(
-                of: LexicalPath.absolute(mount.volume.source, in: project.directory)
-            )
-            let isMoving = fromDocker && (isLarge || kind == nil || kind == .emptyDirectory)
+            let isMoving: Bool = isImported(mount.volume, service)
             if !service.isGlobal,
                 try await Self.hasOtherData(mount.volume, of: project, deployed: deployed, api) || isMoving
             {
@@ -103,7 +98,7 @@ struct ProjectContent: Sendable {
                 return room >= 0
             }.joined(separator: ":").nonEmpty
         try await nameImages(in: &project, deployed: gainsPrivileges ? nil : deployed, api, scans: &scans)
-        for (source, files) in pending.values { prompts.addUpload(of: files.manifest.size, from: source) }
+        for (source, files, _) in pending.values { prompts.addUpload(of: files.manifest.size, from: source) }
     }
 
     /// Whether the app has a read-only volume for the mount, with files that the project cannot provide.
@@ -132,19 +127,11 @@ struct ProjectContent: Sendable {
         scans: inout Scans
     ) throws -> [String] {
         let (path, isFile) = try project.localPath(of: source)
-        guard !isFile,
-            var git = try GitListing(
-                path: path,
-                isFile: false,
-                project: project.directory.realPath,
-                tracksSubmodules: false
-            )
-        else {
+        guard !isFile, let cloned = try GitListing.cloned(in: path, project: project.directory.realPath) else {
             return []
         }
-        git.tracked.formUnion(git.unadded)
         let files = scans.files(at: path, isFile: false, mountPoints: [:])
-        return UntrackedAreas(in: files.manifest, git: git).directories.map {
+        return UntrackedAreas(in: files.manifest, tracked: cloned).directories.map {
             source.appending(inner: String(decoding: $0, as: UTF8.self))
         }.filter { !$0.contains(":") && !caches.contains($0.pathParts.last ?? "") }.sorted()
     }
@@ -205,27 +192,53 @@ struct ProjectContent: Sendable {
                     throw StellarError(.invalidArgument, "\(source) does not exist; create it, or remove the mount")
                 }
                 let existing = current.first { $0.unpinned == tag }
-                if existing == nil { pending[tag.pinned(to: digest)] = (source, files) }
+                if existing == nil {
+                    try Self.checkNames(of: files, in: source)
+                    let hasBase: Bool = current.contains { $0.repository == tag.repository }
+                    pending[tag.pinned(to: digest)] = (source, files, hasBase)
+                }
                 project.app.services[number].mounts[index].source = (existing ?? tag.pinned(to: digest)).description
             }
         }
     }
 
+    /// Throws if an image cannot hold one of the files.
+    private static func checkNames(of files: LocalSeed, in source: String) throws {
+        let prefix: String = FolderLayer.whiteoutPrefix
+        guard let entry = files.manifest.entries.first(where: { $0.path.name.starts(with: prefix.utf8) }) else {
+            return
+        }
+        throw StellarError(
+            .invalidArgument,
+            "cannot deploy \(quoted(source.appending(inner: entry.displayPath))): in an image, "
+                + "a name that starts with \(prefix) marks a deleted file. Rename it, or mount the directory without :ro"
+        )
+    }
+
     /// Pushes the images, and puts their digests into the app.
+    ///
+    /// - Parameter pushed: The images that this command has pushed for any app, by the digests of their files.
     func upload(
         for app: inout App,
+        pushed: inout [String: ImageReference],
         _ api: APIClient,
         progress: @escaping VolumeSeeds.Progress
     ) async throws {
-        for (name, (source, files)) in pending {
-            let image = try ImageArchive(content: files)
-            var upload = ImageUpload(of: image) { [total = files.manifest.size] event in
-                if case .uploading(_, let sent, let size) = event, size >= total { await progress(source, sent, size) }
+        for (name, (source, files, hasBase)) in pending {
+            let upload: FolderUpload = FolderUpload(files: files, tag: name.unpinned, hasBase: hasBase) { sent, total in
+                await progress(source, sent, total)
             }
-            _ = try await upload.run(.with { $0.name = name.unpinned.description }, api)
+            let contentDigest: String = name.digest ?? ""
+            let digest: String =
+                if let original = pushed[contentDigest] {
+                    try await api.copyImage(original.description, to: upload.tag.description)
+                } else {
+                    try await upload.run(api)
+                }
+            pushed[contentDigest] = name.pinned(to: digest)
             for (number, service) in app.services.enumerated() {
                 for (index, mount) in service.mounts.enumerated() where mount.contentImage == name {
-                    app.services[number].mounts[index].source = name.pinned(to: image.target.digest).description
+                    app.services[number].mounts[index].source = name.pinned(to: digest).description
                 }
             }
         }

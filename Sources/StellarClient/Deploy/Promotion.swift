@@ -11,9 +11,19 @@ struct Promotion: Sendable {
     let source: Source
     /// The source's image for each tag that the app gets. Only the app that owns a pushed image may run it.
     private(set) var copies: [String: String] = [:]
+    /// The ``BuildRecord/settings(of:envFile:)`` of each service whose build is replaced.
+    private(set) var settings: [String: [String: String]] = [:]
 
     /// Replaces the builds of an app with the other environment's images.
-    init(from name: String, to app: inout App, of document: AppDocument, client: ClusterClient) async throws {
+    ///
+    /// - Parameter envFile: Returns the file that a service's own build would get as `.env`, given whether the source's got one.
+    init(
+        from name: String,
+        to app: inout App,
+        of document: AppDocument,
+        client: ClusterClient,
+        envFile: (Service, _ hasSourceOne: Bool) -> String?
+    ) async throws {
         guard let base = document.compose?.baseName else {
             throw StellarError(.invalidArgument, "only a compose project has environments to promote from")
         }
@@ -34,7 +44,9 @@ struct Promotion: Sendable {
                 "cannot promote \(source), because it \(state). See: \(Remedy("why", source))"
             )
         }
-        self.source = (source, Provenance(running.definition.provenance)?.commit)
+        let provenance: Provenance? = Provenance(running.definition.provenance)
+        self.source = (source, provenance?.commit)
+        let record: BuildRecord = BuildRecord(of: source, in: provenance)
         for (index, service) in app.services.enumerated() {
             let digest = running.replicas.first { ContainerID($0.name)?.service == service.name }?.imageDigest.nonEmpty
             let tested = spec.service(named: service.name).flatMap { ImageReference($0.image) }
@@ -57,6 +69,11 @@ struct Promotion: Sendable {
                     "cannot promote \(service.name): \(source) runs \(ImageReference.shown("\(tested)")), which is not this project's build"
                 )
             }
+            if let build = service.build {
+                let file: String? = envFile(service, record.hasEnvFile(for: service.name))
+                settings[service.name] = BuildRecord.settings(of: build, envFile: file)
+                try record.requireSame(settings[service.name] ?? [:], for: service.name, in: name)
+            }
             app.services[index].build = nil
             if tested.owner != nil, let tag = tested.pushed(for: app.name)?.description {
                 copies[tag] = tested.pinned(to: digest).description
@@ -65,5 +82,22 @@ struct Promotion: Sendable {
                 app.services[index].image = tested.pinned(to: digest).description
             }
         }
+    }
+}
+
+extension BuildRecord {
+    /// A build argument, such as the address of an API, becomes part of the image.
+    fileprivate func requireSame(_ settings: [String: String], for service: String, in environment: String) throws {
+        let recorded: [String]? = differences(from: settings, of: service)
+        let variable: [String] = settings.keys.filter { $0 == "target" || $0 == Self.envFile || $0.hasPrefix("args.") }
+        guard let names = (recorded ?? variable.sorted()).nonEmpty?.joined(separator: ", ") else { return }
+        let cause: String =
+            recorded == nil
+            ? "\(environment) has no record of the settings that it was built with: \(names). Deploy \(environment) again"
+            : "\(environment) was built with other settings: \(names). Set them when the container runs"
+        throw StellarError(
+            .failedPrecondition,
+            "cannot promote \(service), because \(cause), or deploy without --promote"
+        )
     }
 }

@@ -32,6 +32,14 @@ struct VolumeSeeds: Sendable {
     /// Gets a mount's source, and the bytes that have been sent of its total.
     typealias Progress = @Sendable (_ source: String, _ sent: UInt64, _ total: UInt64) async -> Void
 
+    /// The volumes that get their data from elsewhere, as in a move from Docker.
+    struct Imports: Sendable {
+        /// Their untracked local files are local data.
+        var volumes: Set<VolumeID> = []
+        /// Those that are copies of the local files, which therefore only become their base.
+        var adopted: Set<VolumeID> = []
+    }
+
     struct Seed {
         var id: VolumeID
         var source: String
@@ -109,6 +117,7 @@ struct VolumeSeeds: Sendable {
             guard access(path, F_OK) == 0 else { throw invalid("does not exist") }
             requested[id, default: []].append(Array(path.path(inside: top).utf8))
         }
+        let writable: Set<String> = Set(project.app.services.flatMap(\.volumes).filter { !$0.readOnly }.map(\.name))
         for (id, volume) in volumes.sorted(by: { $0.key < $1.key }) {
             let path = try project.localPath(of: volume)
             let local = LocalSeed(
@@ -127,9 +136,7 @@ struct VolumeSeeds: Sendable {
                     git: git,
                     untracked: choice,
                     requested: requested[id] ?? [],
-                    isMountedWritable: project.app.services.flatMap(\.volumes).contains {
-                        $0.name == volume.name && !$0.readOnly
-                    }
+                    isMountedWritable: writable.contains(volume.name)
                 )
             )
         }
@@ -148,15 +155,10 @@ struct VolumeSeeds: Sendable {
     }
 
     /// Decides what to do with each volume. Changes nothing in the cluster.
-    ///
-    /// - Parameters:
-    ///   - fromDocker: The volumes whose data comes from Docker. Their untracked local files are local data.
-    ///   - adopting: Those of them that are copies of the local files, which therefore only become their base.
     mutating func compare(
         _ api: APIClient,
         over deployed: App?,
-        fromDocker: Set<VolumeID>,
-        adopting: Set<VolumeID>,
+        imports: Imports,
         prompts: inout DeployQuestions
     ) async throws {
         guard let app = seeds.first?.id.app else { return }
@@ -166,9 +168,9 @@ struct VolumeSeeds: Sendable {
             var seed = seeds[index]
             defer { seeds[index] = seed }
             seed.digest = deployed[seed.id]?.seed ?? ""
-            seed.isNew = !existing.contains(seed.id) && !adopting.contains(seed.id)
-            if fromDocker.contains(seed.id) { seed.untracked = seed.untracked ?? .never }
-            guard !adopting.contains(seed.id) else {
+            seed.isNew = !existing.contains(seed.id) && !imports.adopted.contains(seed.id)
+            if imports.volumes.contains(seed.id) { seed.untracked = seed.untracked ?? .never }
+            guard !imports.adopted.contains(seed.id) else {
                 seed.plan(.adopt, of: seed.selection(from: SeedBase(), .once))
                 continue
             }
@@ -287,7 +289,7 @@ struct VolumeSeeds: Sendable {
         {
             await prompts.warn("this checkout lacks files that stay in the cluster: \(seed.list(kept))")
         }
-        let tracked = (seed.git?.tracked ?? []).filter { !LocalSeed.placeholders.contains($0.name) }
+        let tracked = (seed.git?.tracked ?? []).filter { !Clutter.placeholders.contains($0.name) }
         for path in seed.local.unreadable
         where seed.untracked != .never || tracked.contains(where: { $0.isAtOrBelow(path) }) {
             let name = seed.name(of: String(decoding: path, as: UTF8.self))
@@ -438,13 +440,14 @@ extension ComposeProject {
     /// The volumes whose sources are inside that of `outer`, by their paths relative to it.
     package func volumes(inside outer: Volume) -> [String: Volume] {
         let top = LexicalPath.absolute(outer.source, in: directory)
-        return app.seededVolumes.values.reduce(into: [:]) { inside, volume in
+        // A large read-only directory has no extra mounts, so only a volume that is mounted beside it counts.
+        let beside: [Volume] = app.services.indices.flatMap { index -> [Volume] in
+            let mounts: [Volume] = app.services[index].volumes
+            return mounts.contains { $0.name == outer.name } ? mounts.filter { !$0.source.isEmpty } : []
+        }
+        return beside.reduce(into: [:]) { inside, volume in
             let path = LexicalPath.absolute(volume.source, in: directory)
-            // A large read-only directory has no extra mounts.
-            let isMounted = app.services.contains {
-                Set($0.volumes.map(\.name)).isSuperset(of: [outer.name, volume.name])
-            }
-            guard path.isPath(below: top), isMounted else { return }
+            guard path.isPath(below: top) else { return }
             inside[path.path(inside: top)] = volume
         }
     }

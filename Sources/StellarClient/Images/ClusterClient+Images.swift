@@ -144,17 +144,6 @@ extension ClusterClient {
         }
     }
 
-    /// Gives an app its own copy of another app's pushed image, without sending anything.
-    ///
-    /// - Parameter image: As `NAME:TAG@DIGEST`.
-    func copy(_ image: String, to tag: String) async throws {
-        var start = ImagesPushStart()
-        start.name = tag
-        start.copyOf = image
-        var upload = ImageUpload(of: ImageArchive()) { _ in }
-        _ = try await call { try await upload.run(start, $0) }
-    }
-
     /// Returns the app's pushed images.
     func versions(of name: String, for app: String?) async throws -> PushedVersions {
         let start = ImagesPushStart.with { ($0.name, $0.app) = (name, app ?? "") }
@@ -178,5 +167,18 @@ extension ClusterClient {
             if Double(size) / seconds >= Self.fastLink { return false }
         }
         return true
+    }
+}
+
+extension APIClient {
+    /// Gives an app its own copy of a pushed image without sending anything, and returns the copy's digest.
+    ///
+    /// - Parameter image: As `NAME:TAG@DIGEST`.
+    func copyImage(_ image: String, to tag: String) async throws -> String {
+        var start: ImagesPushStart = ImagesPushStart()
+        start.name = tag
+        start.copyOf = image
+        var upload: ImageUpload = ImageUpload(of: ImageArchive()) { _ in }
+        return try await upload.run(start, self).image.digest
     }
 }

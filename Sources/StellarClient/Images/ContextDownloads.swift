@@ -93,10 +93,7 @@ struct ContextDownloads {
                 let advice =
                     LocalProgram.isInstalled(program)
                     ? "see the error of \(program) above" : "install \(program) on this machine"
-                throw StellarError(
-                    .failedPrecondition,
-                    "\(build.service): cannot download a build context; \(advice)"
-                )
+                throw StellarError(.unknown, "\(build.service): cannot download a build context; \(advice)")
             }
         }
         return BuildInputs(service: build.service, directory: directory, reader: .confined(to: directory))

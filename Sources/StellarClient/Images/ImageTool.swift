@@ -25,14 +25,14 @@ struct ImageTool: Sendable {
         if let tools = names.filter(LocalProgram.isInstalled).map(Self.init).nonEmpty { return tools }
         if let name {
             let setting = chosen == nil ? "STELLAR_BUILDER" : "the builder"
-            throw StellarError(.failedPrecondition, "\(setting) is \(quoted(name)), which is not installed")
+            throw StellarError(.invalidArgument, "\(setting) is \(quoted(name)), which is not installed")
         }
         #if os(macOS)
         let advice = "install Docker Desktop, OrbStack or Podman Desktop"
         #else
         let advice = "install one, for example with: apt install buildah"
         #endif
-        throw StellarError(.failedPrecondition, "this needs Docker, Podman or Buildah on this machine; \(advice)")
+        throw StellarError(.unknown, "this needs Docker, Podman or Buildah on this machine; \(advice)")
     }
 
     /// The first tool that works. Docker, for example, is often installed without a running daemon.
@@ -48,7 +48,7 @@ struct ImageTool: Sendable {
         }
         let name = tools[0].program
         throw StellarError(
-            .failedPrecondition,
+            .unknown,
             "\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah"
         )
     }
@@ -114,6 +114,13 @@ struct ImageTool: Sendable {
         arguments += build.ssh.map { "--ssh=\($0)=\($1)" }
         arguments += build.extraHosts.map { "--add-host=\($0.name):\($0.address)" }
         if let network = build.network, network != "default" { arguments.append("--network=\(network)") }
+        if let size = build.sharedMemory { arguments.append("--shm-size=\(size)") }
+        // Both builders read -1 as unlimited.
+        arguments += build.ulimits.map {
+            "--ulimit=\($0.name)=\(Int64(bitPattern: $0.soft)):\(Int64(bitPattern: $0.hard))"
+        }
+        // Buildah's option of this name takes a repository that holds its own kind of cache.
+        if isDocker { arguments += build.cacheImages.map { "--cache-from=\($0)" } }
         if isChecked {
             arguments.append("--pull-never")
         } else if build.pullsBaseImages {
@@ -130,7 +137,8 @@ struct ImageTool: Sendable {
             }
             arguments += try fileOptions(for: service, in: directory, isChecked: isChecked)
             if !isDockerCLI { arguments += try await policyOptions(in: directory) }
-            arguments += ["--iidfile=\(directory)/id", "--", build.context]
+            let context: String = try service.envFile?.copy(build.context, to: "\(directory)/context") ?? build.context
+            arguments += ["--iidfile=\(directory)/id", "--", context]
             let environment = (usesLocalImages ? ["-u", "BUILDX_BUILDER"] : []) + Self.environment
             let isBuilt = try await withTaskCancellationHandler {
                 try await log.run(["env"] + environment + [program] + arguments)
@@ -167,7 +175,7 @@ struct ImageTool: Sendable {
         }
         let own = candidates.lazy.compactMap { try? FileBytes.read($0, limit: AppFile.maximumSize) }.first ?? []
         let clutter =
-            LocalNames.clutterPatterns.map { "\n**/\($0)" }.joined() + build.excludedFiles.map { "\n/\($0)" }.joined()
+            Clutter.patterns.map { "\n**/\($0)" }.joined() + build.excludedFiles.map { "\n/\($0)" }.joined()
         try Data(own + clutter.utf8).write(to: URL(filePath: "\(copy).dockerignore"))
         return ["--file=\(copy)"] + cache + (isDocker ? [] : ["--ignorefile=\(copy).dockerignore"])
     }
@@ -184,7 +192,7 @@ struct ImageTool: Sendable {
         guard let bytes = paths.lazy.compactMap({ try? FileBytes.read($0, limit: limit) }).first else { return [] }
         guard let policy = try? JSONReader.read(bytes, maximumSize: limit), let fallback = policy["default"] else {
             throw StellarError(
-                .failedPrecondition,
+                .unknown,
                 "containers/policy.json of \(program) is not valid; see: man containers-policy.json"
             )
         }

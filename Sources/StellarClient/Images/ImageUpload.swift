@@ -33,7 +33,7 @@ struct CompressionLevel {
 
 /// Pushes an image, by answering the daemon's requests for its blobs.
 struct ImageUpload {
-    private typealias Call = RPCTypedCall<ImagesPushRequest, ImagesPushResponse>
+    typealias Call = RPCTypedCall<ImagesPushRequest, ImagesPushResponse>
 
     private static let rsyncWarning =
         "a layer was uploaded whole, because rsync failed or stalled; the node's log may have the reason"
@@ -56,39 +56,41 @@ struct ImageUpload {
 
     /// - Parameter start: Needs only the image's name and the options.
     mutating func run(_ start: ImagesPushStart, _ api: APIClient) async throws -> ImagesPushResult {
+        try await api.images.push { try await run(start, on: $0) }
+    }
+
+    mutating func run(_ start: ImagesPushStart, on call: Call) async throws -> ImagesPushResult {
         var start = start
         start.mediaType = archive.target.mediaType
         start.digest = archive.target.digest
         start.size = archive.target.size
-        return try await api.images.push { call in
-            // If a send fails, the call has ended, and its responses have the reason.
-            try? await call.send(.with { $0.start = start })
-            var response = try await Self.next(of: call)
-            while !response.hasResult {
-                let request = response.request
-                var pending: ImagesPushResponse?
-                if response.hasRequest {
-                    lacksBlob = !archive.contains(request.digest)
-                    let blob = try archive.blob(request.digest, size: request.size)
-                    if request.rsync {
-                        pending = try await rsync(blob, for: request, call)
-                    } else {
-                        if rsyncedBlobs.contains(request.digest) { warning = Self.rsyncWarning }
-                        await send(blob, for: request, call)
-                    }
+        // If a send fails, the call has ended, and its responses have the reason.
+        try? await call.send(.with { $0.start = start })
+        var response = try await Self.next(of: call)
+        while !response.hasResult {
+            let request = response.request
+            var pending: ImagesPushResponse?
+            if response.hasRequest {
+                lacksBlob = !archive.contains(request.digest)
+                let blob = try archive.blob(request.digest, size: request.size)
+                if request.rsync {
+                    pending = try await rsync(blob, for: request, call)
+                } else {
+                    if rsyncedBlobs.contains(request.digest) { warning = Self.rsyncWarning }
+                    await send(blob, for: request, call)
                 }
-                if let pending { response = pending } else { response = try await Self.next(of: call) }
             }
-            return response.result
+            if let pending { response = pending } else { response = try await Self.next(of: call) }
         }
+        return response.result
     }
 
-    private static func next(of call: Call) async throws -> ImagesPushResponse {
+    static func next(of call: Call) async throws -> ImagesPushResponse {
         for try await response in call.responses { return response }
         throw RPCError(.unknown, "the daemon ended the push without a result")
     }
 
-    private mutating func send(_ blob: Data, for request: ImagesBlobRequest, _ call: Call) async {
+    mutating func send(_ blob: Data, for request: ImagesBlobRequest, _ call: Call) async {
         for offset in stride(from: Int(max(0, request.offset)), to: blob.count, by: ImagesPushRequest.maximumChunk) {
             let chunk = blob.dropFirst(offset).prefix(ImagesPushRequest.maximumChunk)
             let message = ImagesPushRequest(id: request.id, chunk: chunk, level: compression.level)

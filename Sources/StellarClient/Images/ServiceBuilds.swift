@@ -23,6 +23,7 @@ package struct ServiceBuild: Sendable {
     var bases: Set<String> = []
     /// The files in the context that the builder must not see, as relative paths.
     var excludedFiles: [String] = []
+    var envFile: BuildEnvFile?
     /// The values of the build secrets, by ID.
     var secrets: [String: [UInt8]]
 

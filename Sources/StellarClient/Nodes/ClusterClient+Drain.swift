@@ -1,6 +1,5 @@
 import StellarAPI
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 
 extension ClusterClient {
@@ -110,9 +109,7 @@ extension ClusterClient {
                 outcome = try await moveVolume(volume.id) { await progress(.transfer($0)) }
             } catch {
                 try Task.checkCancellation()
-                failures.append(
-                    "the move of \(volume.id) did not finish: \((error as? RPCError)?.message ?? "\(error)")"
-                )
+                failures.append("the move of \(volume.id) did not finish: \(error)")
                 continue
             }
             moved.formUnion(outcome.volumes)

@@ -1,6 +1,5 @@
 package import StellarAPI
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 
 /// What depends on a node, apart from the replicas and volumes that a drain moves.
@@ -211,7 +210,7 @@ extension ClusterClient {
     private func revokeKey(of node: String, progress: NodeProgressHandler) async throws -> Bool {
         do {
             try await call(timeout: Self.queryTimeout) { try await $0.access.removeNode(node) }
-        } catch  where error.rpcCode == .notFound { return false }
+        } catch let error as StellarError where error.code == .notFound { return false }
         await progress(.message("Removed node \(node). The other nodes now reject it and use a new gossip key."))
         return true
     }
@@ -222,10 +221,12 @@ extension ClusterClient {
         while true {
             do {
                 return try await call(timeout: Self.queryTimeout) { try await $0.cluster.forget(node) }
-            } catch  where error.rpcCode == .notFound && (isLeaving || movesApps) {
+            } catch let error as StellarError where error.code == .notFound && (isLeaving || movesApps) {
                 if !isLeaving, try await apps(on: node).isEmpty { throw error }
                 return []
-            } catch  where error.rpcCode == .failedPrecondition && isLeaving && ContinuousClock.now < end {
+            } catch let error as StellarError
+                where error.code == .failedPrecondition && isLeaving && ContinuousClock.now < end
+            {
                 try await Task.sleep(for: .seconds(1))
             }
         }
@@ -275,8 +276,8 @@ extension ClusterClient {
                     }
                 }
                 await progress(.message("\(name): redeployed without \(node)"))
-            } catch  where error.rpcCode != nil {
-                failures.append("\(name): \((error as? RPCError)?.message ?? "\(error)")")
+            } catch let error as StellarError {
+                failures.append("\(name): \(error.message)")
             }
         }
         guard !failures.isEmpty else { return }

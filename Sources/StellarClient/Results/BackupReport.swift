@@ -60,7 +60,19 @@ public struct BackupSummary: ClusterResult {
 
     /// A piece of data in a backup.
     public struct Part: ClusterResult {
-        /// `volume`, `dump` or `host_path`.
+        /// The kinds of data in a backup.
+        public enum Contents: String, Sendable, Codable {
+            /// The files of a volume.
+            case volume
+            /// The output of a service's dump command.
+            case dump
+            /// A directory of a node.
+            case hostPath = "host_path"
+        }
+
+        /// What the part has; nil if the cluster is newer than this client.
+        public var contents: Contents? { Contents(rawValue: kind) }
+        /// The ``contents`` as text.
         public var kind: String { document["kind"].text }
         /// The volume, the replica that made the dump, or `NODE:/PATH`.
         public var name: String { document["name"].text }

@@ -63,6 +63,11 @@ extension DeployPlan.Change: ClusterResult {
     public static func accepts(_ document: ResultDocument) -> Bool { document.has("name") }
 }
 
+extension DeployPlan.Change {
+    /// Whether the change is to one of a service's `files`. Its values are then that file's entry, not its content.
+    public var isFile: Bool { field.hasPrefix("files[") }
+}
+
 extension DeployRisk: ClusterResult {
     public var document: ResultDocument {
         ResultDocument(JSONNode(object: ["kind": kind.rawValue, "name": subject, "message": message]))

@@ -1,7 +1,5 @@
-import StellarAPI
 import StellarCompose
 import StellarCore
-import StellarRPC
 
 /// Joins the messages that several sites have in common, so that the user reads each one once.
 package struct SiteMessages {
@@ -39,7 +37,7 @@ package struct SiteMessages {
     /// Throws one error that has the problems of all sites, if there are any.
     static func check(_ errors: [(site: String, app: String, error: any Error)], siteCount: Int) throws {
         guard let first = errors.first?.error else { return }
-        if first is CancellationError || (first as? RPCError)?.connection != nil { throw first }
+        if first is CancellationError || (first as? StellarError)?.connectionFailure != nil { throw first }
         let diagnostics = errors.flatMap { entry in
             ((entry.error as? ComposeError)?.diagnostics ?? []).map { (site: entry.site, diagnostic: $0) }
         }
@@ -60,17 +58,13 @@ package struct SiteMessages {
         for (site, app, error) in errors {
             for problem in StellarError(of: error).problems { messages.add(problem, of: site, app: app) }
         }
-        let cause = StellarError(StellarError(of: first).code, problems: messages.lines)
-        throw first is RPCError ? RPCError(cause: cause) : cause
+        throw StellarError(StellarError(of: first).code, problems: messages.lines)
     }
 }
 
 extension Array where Element: Sendable {
     /// Transforms the elements, at most eight at a time, and returns the results in order.
-    ///
-    /// - Parameter isLast: Whether a result keeps the remaining elements from being started.
     func mapConcurrently<Output: Sendable>(
-        until isLast: (Output) -> Bool = { _ in false },
         _ transform: @escaping @Sendable (Element) async -> Output
     ) async -> [Output] {
         await withTaskGroup(of: (Int, Output).self) { group in
@@ -83,7 +77,6 @@ extension Array where Element: Sendable {
             for _ in 0..<8 { startNext() }
             while let result = await group.next() {
                 results.append(result)
-                if isLast(result.1) { waiting = [] }
                 startNext()
             }
             return results.sorted { $0.0 < $1.0 }.map(\.1)

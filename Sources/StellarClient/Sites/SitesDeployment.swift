@@ -21,6 +21,8 @@ public struct SitesDeployment: Sendable {
         var deployment: Deployment
         var plan: DeployPlan
 
+        var name: String { target.site.name }
+
         /// Whether the site already has this release, although it may not have finished updating.
         var hasRelease: Bool {
             guard let current = target.current, current.state == .updating else { return plan.isEmpty }
@@ -38,6 +40,19 @@ public struct SitesDeployment: Sendable {
         func rank(in deploy: String) -> Int {
             guard tests(deploy) else { return 3 }
             return target.current?.state == .updating ? 0 : target.current?.failure != nil ? 1 : 2
+        }
+
+        func run(as deploy: String, isOnline: Bool, progress: @escaping ClusterClient.SiteProgress) async -> SiteResult
+        {
+            var deployment: Deployment = self.deployment
+            if !hasRelease { deployment.siteDeploy = deploy }
+            return await SiteResult(
+                changing: target.site,
+                from: target.current?.version,
+                isOffline: !isOnline,
+                progress: progress,
+                with: deployment.run
+            )
         }
 
         func verdict(on deploy: String, after result: SiteResult) -> SiteWaves.Verdict {
@@ -179,7 +194,7 @@ public struct SitesDeployment: Sendable {
         }
         for index in prepared.indices {
             // A builder can still ask.
-            prepared[index].deployment.prompts = prompts
+            prepared[index].deployment.answers.options.prompts = prompts
             // The answer was about the conflicts that were listed, and not those that an offline site may find later.
             prepared[index].deployment.onConflict = options.onConflict
         }
@@ -241,10 +256,16 @@ public struct SitesDeployment: Sendable {
             }
             try await prepared[index].deployment.build(sharing: &built, platform: platform?.key, progress: progress)
         }
+        // The sites mostly mount the same files. One sends them, and the others copy its images inside the cluster.
+        if let first = prepared.firstIndex(where: \.deployment.uploads.hasContent) {
+            try await prepared[first].deployment.sendUnbuiltImages(progress: progress)
+            let pushed: [String: ImageReference] = prepared[first].deployment.uploads.pushedContent
+            for index in prepared.indices { prepared[index].deployment.uploads.pushedContent = pushed }
+        }
         let results = await prepared.mapConcurrently { entry -> Result<Prepared, any Error> in
             var entry = entry
             do {
-                try await entry.deployment.uploadImages { _ in }
+                try await entry.deployment.sendUnbuiltImages { _ in }
                 entry.plan = try await entry.deployment.plan()
                 return .success(entry)
             } catch {
@@ -283,7 +304,8 @@ public struct SitesDeployment: Sendable {
 
     /// Deploys to one site, then to a quarter of the sites, then to the rest, and stops at the first failure.
     ///
-    /// A site that is still updating, or whose last deploy failed, goes first, and offline sites go last.
+    /// The first site must pass its watch before another begins. Later watches overlap the next wave, and this waits for them
+    /// all. A site that is still updating, or whose last deploy failed, goes first, and offline sites go last.
     /// Cancelling the task does not cancel the updates that have begun. To finish an interrupted
     /// deploy, repeat it.
     ///
@@ -293,35 +315,25 @@ public struct SitesDeployment: Sendable {
         var uploaded = self
         try await uploaded.upload()
         let (entries, id) = (uploaded.prepared, uploaded.id ?? "")
-        var waves = SiteWaves(entries.map { ($0.rank(in: id), $0.target.site.name) }.sorted(by: <).map(\.1))
-        var results: [SiteResult] = []
-        var online = Set(targets.filter { $0.nodes.contains(where: \.isAlive) }.map(\.site.name))
-        while !waves.remaining.isEmpty {
-            try Task.checkCancellation()
+        let ordered: [Prepared] = entries.sorted { ($0.rank(in: id), $0.name) < ($1.rank(in: id), $1.name) }
+        let waves: SiteWaveDriver = SiteWaveDriver(ordered.map(\.name))
+        var online: Set<String> = Set(targets.filter { $0.nodes.contains(where: \.isAlive) }.map(\.site.name))
+        let results: [SiteResult] = await waves.run(entries, named: \.name) {
             // If the connection is lost, the next site reports that.
             online = (try? await onlineSites()) ?? online
-            let wave = waves.next(online: online).compactMap { name in entries.first { $0.target.site.name == name } }
-            guard !wave.isEmpty else { break }
-            let outcomes = await wave.mapConcurrently(until: { $0.outcome.isFailure }) { [online] entry in
-                var deployment = entry.deployment
-                if !entry.hasRelease { deployment.siteDeploy = id }
-                let (site, version) = (entry.target.site, entry.target.current?.version)
-                return await SiteResult(
-                    changing: site,
-                    from: version,
-                    isOffline: !online.contains(site.name),
-                    progress: progress,
-                    with: deployment.run
-                )
+            return online
+        } update: { entry, isOnline in
+            let result: SiteResult = await entry.run(as: id, isOnline: isOnline) { event in
+                if case .progress(let site, let step) = event, entry.tests(id) { waves.record(step, at: site) }
+                await progress(event)
             }
-            for (entry, result) in zip(wave, outcomes) {
-                waves.record(entry.verdict(on: id, after: result), of: result.site)
-            }
-            results += outcomes
+            return (result, entry.verdict(on: id, after: result))
         }
+        let remaining: [String] = waves.remaining
+        if !remaining.isEmpty { try Task.checkCancellation() }
         let failed = results.filter(\.outcome.isFailure).map(\.site)
         let reason = failed.isEmpty ? "the deploy stopped, because other sites went offline during their updates" : nil
-        let skipped = entries.map(\.target.site).filter { waves.remaining.contains($0.name) }
+        let skipped = entries.map(\.target.site).filter { remaining.contains($0.name) }
         return SitesResult(
             deploy: id,
             sites: results + leftOut + skipped.map { SiteResult($0, .skipped, reason: reason) }

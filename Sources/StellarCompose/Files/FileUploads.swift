@@ -1,3 +1,4 @@
+#if Libraries
 import StellarCore
 import StellarPlatform
 import StellarTransfer
@@ -11,13 +12,16 @@ struct FileUploads {
 
     private let directory: String
     private let reader: ProjectReader
+    private let keepsLinks: Bool
     /// The digest of each source that has been read, by absolute path.
     private var digests: [String: String] = [:]
 
     /// Resolves the files in `document`. Malformed entries are left for the decoder to report.
     ///
     /// - Parameter directory: The absolute path of the project directory.
-    init(resolving document: inout JSONNode, in directory: String, reader: ProjectReader) {
+    /// - Parameter keepsLinks: Whether the links inside a directory stay links, as in a mount, instead of becoming copies.
+    init(resolving document: inout JSONNode, in directory: String, reader: ProjectReader, keepsLinks: Bool) {
+        self.keepsLinks = keepsLinks
         self.directory = directory
         self.reader = reader
         document.updateElements(of: "services") { service in
@@ -43,7 +47,13 @@ struct FileUploads {
     private mutating func digest(of source: String) throws(TreeReader.Problem) -> String {
         let path = LexicalPath.absolute(source, in: directory)
         if let digest = digests[path] { return digest }
-        var reader = TreeReader(source: source, project: reader, localNames: LocalNames(in: path.realPath ?? path))
+        var reader: TreeReader = TreeReader(
+            source: source,
+            project: reader,
+            keepsLinks: keepsLinks,
+            localNames: LocalNames(in: path.realPath ?? path),
+            modes: GitModes(at: path.realPath ?? path)
+        )
         let bytes = try reader.tree(at: path, shownAs: source).encoded
         let digest = "sha256:" + Digest.sha256(bytes).hexadecimal
         if !digests.values.contains(digest) {
@@ -57,7 +67,7 @@ struct FileUploads {
     }
 }
 
-/// Reads one source. Symbolic links are replaced with copies of their targets.
+/// Reads one source.
 private struct TreeReader {
     struct Problem: Error {
         var message: String
@@ -77,7 +87,9 @@ private struct TreeReader {
     /// The source as the user wrote it.
     let source: String
     let project: ProjectReader
+    let keepsLinks: Bool
     let localNames: LocalNames
+    let modes: GitModes
     var size = 0
     var entryCount = 0
 
@@ -87,6 +99,10 @@ private struct TreeReader {
 
     /// - Parameter parents: The real paths of the directories that are being read.
     mutating func tree(at path: String, shownAs name: String, parents: [String] = []) throws(Problem) -> FileTree {
+        if keepsLinks, !parents.isEmpty, let target = try? FileManager.default.destinationOfSymbolicLink(atPath: path) {
+            try addSize(FileTree.link(target: target).encoded.count)
+            return .link(target: target)
+        }
         let path = try realPath(path, shownAs: name)
         guard !parents.contains(path) else { throw .unreadable(name, reason: "its symbolic links form a loop") }
         guard parents.count <= FileTree.maximumDepth else {
@@ -95,7 +111,7 @@ private struct TreeReader {
         var status = stat()
         guard stat(path, &status) == 0 else { throw .unreadable(name) }
         // The files are read-only, and the write permissions of others depend on the checkout's umask.
-        let mode = UInt16(status.st_mode & 0o755)
+        let mode: UInt16 = modes.mode(of: Array(path.utf8), status) & 0o755
         try addSize(FileTree.file(mode: mode, bytes: []).encoded.count)
         if status.st_mode & S_IFMT == S_IFREG {
             try addSize(Int(status.st_size))
@@ -137,15 +153,6 @@ private struct TreeReader {
     }
 }
 
-extension String {
-    /// The path with its symbolic links resolved; nil if that fails, with the reason in `errno`.
-    package var realPath: String? {
-        guard let resolved = realpath(self, nil) else { return nil }
-        defer { free(resolved) }
-        return String(cString: resolved)
-    }
-}
-
 extension JSONNode {
     /// Changes each element of the list `name`, if this is an object that has such a list.
     fileprivate mutating func updateElements(of name: String, _ update: (inout JSONNode) -> Void) {
@@ -158,3 +165,4 @@ extension JSONNode {
         value = .object(members)
     }
 }
+#endif

@@ -1,6 +1,5 @@
 import StellarCore
 import StellarPlatform
-import StellarTransfer
 import Synchronization
 import SystemPackage
 
@@ -113,9 +112,7 @@ package final class ProjectReader: ProjectFiles {
         return try pipes.read(real, limit: limit)
     }
 
-    package func isSameDirectory(_ path: String, _ other: String) -> Bool {
-        path.realPath.map { $0 == other.realPath } ?? false
-    }
+    package func realPath(of path: String) -> String? { path.realPath }
 
     package func exceedsUploadLimit(_ path: String) -> Bool {
         var (pending, size, count) = ([path.realPath ?? path], 0, 0)
@@ -124,7 +121,7 @@ package final class ProjectReader: ProjectFiles {
             guard lstat(path, &status) == 0 else { continue }
             let isDirectory = status.st_mode & S_IFMT == S_IFDIR
             let listed = isDirectory ? (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] : []
-            let names = listed.filter { !LocalNames.isClutter($0.utf8) }
+            let names = listed.filter { !Clutter.contains($0.utf8) }
             size += path.utf8.count + (isDirectory ? 0 : Int(status.st_size))
             count += names.count
             if size > FileTree.maximumSize || count > FileTree.maximumEntries { return true }
@@ -138,7 +135,7 @@ package final class ProjectReader: ProjectFiles {
         guard stat(path, &status) == 0 else { return nil }
         guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
         let names = try? FileManager.default.contentsOfDirectory(atPath: path)
-        return names?.allSatisfy { LocalSeed.placeholders.contains(Array($0.utf8)) || LocalNames.isClutter($0.utf8) }
+        return names?.allSatisfy { Clutter.placeholders.contains(Array($0.utf8)) || Clutter.contains($0.utf8) }
             == true
             ? .emptyDirectory : .directory
     }
@@ -156,5 +153,14 @@ package final class PipeContents: Sendable {
             contents[path] = bytes
             return bytes
         }
+    }
+}
+
+extension String {
+    /// The path with its symbolic links resolved; nil if that fails, with the reason in `errno`.
+    package var realPath: String? {
+        guard let resolved = realpath(self, nil) else { return nil }
+        defer { free(resolved) }
+        return String(cString: resolved)
     }
 }

@@ -11,6 +11,10 @@ package struct ComposeLoader {
     /// The values of `-f`. If empty, the loader looks for the default files.
     package var paths: [String] = []
     package var projectName: String?
+    /// The value of `--project-directory`.
+    package var projectDirectory: String?
+    /// The working directory as the shell names it, which may be through a symbolic link.
+    package var shellDirectory: String?
     package var profiles: [String] = []
     /// The services whose profiles are enabled too.
     package var services: [String] = []
@@ -61,7 +65,7 @@ package struct ComposeLoader {
         } else if found.paths.isEmpty {
             return ProjectOutline()
         }
-        let directory = directory(of: found.paths)
+        let directory = found.directory
         let name = name(files: parsed, directory: directory, variables: variables, context: context)
         if let error = context.diagnostics.first(where: { $0.severity == .error }) {
             return ProjectOutline(problem: ComposeError([context.sources.locate(error)]))
@@ -92,6 +96,7 @@ package struct ComposeLoader {
     private struct Found {
         /// The compose files to merge.
         var paths: [String]
+        var directory: String
         /// The files of variables that the user chose, now or in an earlier deploy.
         var envFiles: [String]
         var variables: [String: String]
@@ -106,7 +111,7 @@ package struct ComposeLoader {
         let scratch = makeContext()
         scratch.siteVariables = [SiteFiles.variable: site]
         let shared = locate(context: scratch)
-        let path = SiteFiles(in: directory(of: shared.paths), environment: projectEnvironment, files: files).path(
+        let path = SiteFiles(in: shared.directory, environment: projectEnvironment, files: files).path(
             of: site
         )
         let lookup = { (name: String) in scratch.siteVariables[name] }
@@ -116,30 +121,40 @@ package struct ComposeLoader {
         }
         context.siteVariables[SiteFiles.variable] = site
         // Only the user's own choice of files may decide which directories the project can read.
-        if context.siteVariables.removeValue(forKey: "COMPOSE_FILE") != nil {
+        for name in ["COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"]
+        where context.siteVariables.removeValue(forKey: name) != nil {
             context.fail(
-                "\(context.displayName(of: path)) cannot set COMPOSE_FILE; use COMPOSE_PROFILES instead",
+                "\(context.displayName(of: path)) cannot set \(name); use COMPOSE_PROFILES instead",
                 at: nil
             )
         }
     }
 
+    /// An environment's own file is not a default.
+    private var readsDefaultEnvFile: Bool {
+        projectEnvironment != nil
+            || !["1", "t", "true"].contains(environment["COMPOSE_DISABLE_ENV_FILE"]?.lowercased())
+    }
+
     private func locate(context: LoadContext) -> Found {
         let environment = environment.merging(context.siteVariables) { $1 }
         // A .env file can name the compose files, whose directory can have another .env file.
-        let firstDirectory = directory(of: paths.map(absolute))
-        let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
+        let firstDirectory = self.directory(of: paths.map(absolute))
+        let named = composeFiles(namedIn: environment)
         for chosen in [firstDirectory] + (paths.isEmpty ? named.map(LexicalPath.parent) : []) {
             files.enterProject(at: chosen)
         }
-        let home = (paths.map(absolute) + named).first.map { directory(of: [$0]) } ?? defaultDirectory ?? firstDirectory
+        let home =
+            (paths.map(absolute) + named).first.map { self.directory(of: [$0]) } ?? defaultDirectory ?? firstDirectory
         var envFiles = self.envFiles.map(absolute)
         if envFiles.isEmpty, let paths = remembered?.envFiles.nonEmpty {
             files.enterProject(at: home)
             envFiles = recall(paths, of: "--env-file", near: home, context: context)
         }
-        var variables = context.variables(environment, addingFiles: envFiles, orDefaultIn: firstDirectory, for: nil)
-        let listed = variables["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
+        var variables: [String: String] =
+            envFiles.isEmpty && !readsDefaultEnvFile
+            ? environment : context.variables(environment, addingFiles: envFiles, orDefaultIn: firstDirectory, for: nil)
+        let listed = composeFiles(namedIn: variables)
         // The default file of variables is usually the developer's own.
         let isChosen =
             !paths.isEmpty || !named.isEmpty || !listed.isEmpty && (!envFiles.isEmpty || projectEnvironment != nil)
@@ -162,17 +177,36 @@ package struct ComposeLoader {
             }
             if let last, !paths.contains(last), files.kind(of: last) != nil { paths.append(last) }
         }
-        if directory(of: paths) != firstDirectory, envFiles.isEmpty {
-            variables = context.variables(variables, addingFiles: [], orDefaultIn: directory(of: paths), for: nil)
+        let directory: String = recallDirectory(near: home, context: context) ?? self.directory(of: paths)
+        if directory != firstDirectory, envFiles.isEmpty, readsDefaultEnvFile {
+            variables = context.variables(variables, addingFiles: [], orDefaultIn: directory, for: nil)
         }
-        return Found(paths: paths, envFiles: envFiles, variables: variables, impliedOverride: implied)
+        return Found(
+            paths: paths,
+            directory: directory,
+            envFiles: envFiles,
+            variables: variables,
+            impliedOverride: implied
+        )
+    }
+
+    /// The project directory that an earlier deploy chose, unless this command chooses one.
+    private func recallDirectory(near home: String, context: LoadContext) -> String? {
+        guard projectDirectory == nil, let earlier = remembered?.directory else { return nil }
+        files.enterProject(at: home)
+        return recall([earlier], of: "--project-directory", near: home, context: context).first
+    }
+
+    private func composeFiles(namedIn variables: [String: String]) -> [String] {
+        let separator: String = variables["COMPOSE_PATH_SEPARATOR"]?.nonEmpty ?? ":"
+        return variables["COMPOSE_FILE", default: ""].split(separator: separator).map { absolute(String($0)) }
     }
 
     /// The absolute paths of the files that an app remembers.
     ///
     /// - Parameter home: The directory of the project that the command is run in.
     private func recall(_ paths: [String], of option: String, near home: String, context: LoadContext) -> [String] {
-        let advice = "To choose the files, add \(option) FILE"
+        let advice = "To choose the files, add \(option) \(option == "--project-directory" ? "DIRECTORY" : "FILE")"
         return paths.compactMap { path in
             let found = LexicalPath.absolute(path, in: top(of: home))
             if path == FileSelection.unknownPath {
@@ -203,7 +237,7 @@ package struct ComposeLoader {
     /// The variables that the project's name can use. An environment takes only this from `.env`.
     private func nameVariables(of found: Found) -> [String: String] {
         guard projectEnvironment != nil else { return found.variables }
-        return [directory(of: paths.map(absolute)), directory(of: found.paths)].reduce(found.variables) {
+        return [directory(of: paths.map(absolute)), found.directory].reduce(found.variables) {
             LoadContext(files: files, workingDirectory: workingDirectory)
                 .variables($0, addingFiles: [], orDefaultIn: $1, for: nil)
         }
@@ -213,12 +247,20 @@ package struct ComposeLoader {
         if let site { read(site: site, context: context) }
         let found = locate(context: context)
         var (paths, variables) = (found.paths, found.variables)
-        var project = ComposeModel(name: "", directory: directory(of: paths), root: JSONNode(.null))
+        var project = ComposeModel(name: "", directory: found.directory, root: JSONNode(.null))
         guard !context.diagnostics.contains(where: { $0.severity == .error && $0.offset == nil }) else {
             return project
         }
         let parsed = paths.compactMap { context.parse($0, for: nil) }
         guard !paths.isEmpty, parsed.count == paths.count else { return project }
+        guard projectDirectory == nil || [.directory, .emptyDirectory].contains(files.kind(of: project.directory))
+        else {
+            context.fail(
+                "--project-directory: \(context.displayName(of: project.directory)) is not a directory",
+                at: nil
+            )
+            return project
+        }
         describe(found, in: &project, context: context)
         guard checkEnvironment(of: project, found: found, context: context) else { return project }
 
@@ -313,7 +355,7 @@ package struct ComposeLoader {
             path.isPath(below: top)
                 ? String(LexicalPath.relative(path, to: top).dropFirst(2)) : FileSelection.unknownPath
         }
-        let standard = context.defaultEnvFile(in: project.directory)
+        let standard: String? = readsDefaultEnvFile ? context.defaultEnvFile(in: project.directory) : nil
         // /dev/null only turns the default file off.
         let envFiles = found.envFiles == [standard] ? [] : found.envFiles.filter { $0 != "/dev/null" }
         project.selection = FileSelection(
@@ -321,6 +363,13 @@ package struct ComposeLoader {
             files: found.paths.map(short),
             envFiles: envFiles.map(short)
         )
+        if project.directory != found.paths.first(where: { $0 != "-" }).map(LexicalPath.parent) ?? workingDirectory {
+            // Only a repository has a top that is the same wherever the command is run.
+            let repository: String? = files.repository(containing: project.directory)
+            project.selection.directory =
+                repository.map { $0 == project.directory ? "." : short(project.directory) }
+                ?? FileSelection.unknownPath
+        }
         let variableFiles = found.envFiles.nonEmpty ?? [standard].compactMap(\.self)
         project.fileNames = (found.paths + variableFiles).map(context.displayName)
         if variableFiles.isEmpty { project.missingEnvFile = context.path(replacing: ".env") }
@@ -337,15 +386,16 @@ package struct ComposeLoader {
     }
 
     private func directory(of paths: [String]) -> String {
-        paths.first { $0 != "-" }.map(LexicalPath.parent) ?? workingDirectory
+        projectDirectory.map(absolute) ?? paths.first { $0 != "-" }.map(LexicalPath.parent) ?? workingDirectory
     }
 
-    /// The working directory or its nearest parent that has one of the default files.
+    private static func upwards(from directory: String) -> some Sequence<String> {
+        sequence(first: directory) { $0 == "/" ? nil : LexicalPath.parent(of: $0) }
+    }
+
+    /// The working directory, or the chosen one, or its nearest parent that has one of the default files.
     private var defaultDirectory: String? {
-        sequence(first: LexicalPath.absolute(".", in: workingDirectory)) {
-            $0 == "/" ? nil : LexicalPath.parent(of: $0)
-        }
-        .first { directory in
+        Self.upwards(from: LexicalPath.absolute(projectDirectory ?? ".", in: workingDirectory)).first { directory in
             Self.defaultNames.contains { files.kind(of: LexicalPath.absolute($0, in: directory)) != nil }
         }
     }
@@ -396,7 +446,11 @@ package struct ComposeLoader {
         }
         let written = files.flatMap(\.documents).compactMap { $0.root[key: "name"] }.last
             .flatMap { context.interpolate(Located($0, path: "name"), variables: variables)?.scalarText }
-        let candidates = [written ?? "", String(directory.split(separator: "/").last ?? "")].map(normalized)
+        // A path that the user has typed keeps its own name.
+        let shown: String? = shellDirectory.flatMap { shell in
+            Self.upwards(from: LexicalPath.absolute(shell, in: "/")).first { self.files.realPath(of: $0) == directory }
+        }
+        let candidates = [written ?? "", (shown ?? directory).pathParts.last ?? ""].map(normalized)
         if let name = candidates.first(where: { !$0.isEmpty }) { return name }
         context.fail("the name of the directory is not a valid project name; choose one with -p", at: nil)
         return ""

@@ -98,7 +98,8 @@ package protocol ProjectFiles: Sendable {
     func read(_ path: String, limit: Int) throws -> [UInt8]
     /// Announces a directory that the user chose as the project's. One that a file chose, with `COMPOSE_FILE`, is not announced.
     func enterProject(at directory: String)
-    func isSameDirectory(_ path: String, _ other: String) -> Bool
+    /// The path without symbolic links; nil if nothing is there.
+    func realPath(of path: String) -> String?
     /// The names of the entries in a directory.
     func names(in directory: String) -> [String]
     /// The top of the Git repository that contains a directory, if any.
@@ -109,7 +110,7 @@ package protocol ProjectFiles: Sendable {
 
 extension ProjectFiles {
     package func enterProject(at directory: String) {}
-    package func isSameDirectory(_ path: String, _ other: String) -> Bool { path == other }
+    package func realPath(of path: String) -> String? { path }
     package func exceedsUploadLimit(_ path: String) -> Bool { false }
     package func names(in directory: String) -> [String] { [] }
     package func repository(containing directory: String) -> String? { nil }

@@ -29,7 +29,7 @@ struct EnvFile {
         earlier: [String: String]
     ) -> [JSONNode.Member] {
         guard let (bytes, start) = context.read(path, for: place) else { return [] }
-        var file = EnvFile(rest: bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0))
+        var file = EnvFile(rest: bytes[...])
         var own: [String: String] = [:]
         var members: [JSONNode.Member] = []
         while file.skipToStatement() {
@@ -58,7 +58,7 @@ struct EnvFile {
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool {
-        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == UInt8(ascii: "\r")
+        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t")
     }
 
     /// Skips white space and comments, and returns whether anything follows.
@@ -73,7 +73,7 @@ struct EnvFile {
     private mutating func takeLine() -> ArraySlice<UInt8> {
         let line = rest.prefix { $0 != Self.newline }
         rest = rest[line.endIndex...]
-        return line.last == UInt8(ascii: "\r") ? line.dropLast() : line
+        return line
     }
 
     /// Reads up to the `=` or `:`, or to the end of the line.
@@ -89,13 +89,14 @@ struct EnvFile {
     private mutating func takeValue() -> (text: String, expands: Bool)? {
         rest = rest.drop(while: Self.isBlank)
         guard let quote = rest.first, "\"'".utf8.contains(quote) else {
-            var line = takeLine()
+            let line = takeLine()
             let comment = line.indices.dropFirst().first {
                 line[$0] == UInt8(ascii: "#") && line[$0 - 1] == UInt8(ascii: " ")
             }
-            line = line[..<(comment ?? line.endIndex)]
-            while line.last.map(Self.isBlank) == true { line.removeLast() }
-            return (String(decoding: line, as: UTF8.self), true)
+            var text: String = String(decoding: line[..<(comment ?? line.endIndex)], as: UTF8.self)
+            // As in Compose, this includes the no-break space that a value gets when it is copied from a web page.
+            while text.unicodeScalars.last?.properties.isWhitespace == true { text.unicodeScalars.removeLast() }
+            return (text, true)
         }
         rest.removeFirst()
         let expands = quote == UInt8(ascii: "\"")

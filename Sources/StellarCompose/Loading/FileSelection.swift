@@ -13,6 +13,8 @@ package struct FileSelection: Sendable, Hashable, CustomStringConvertible {
     package var files: [String] = []
     /// Empty if the variables come from the default file.
     package var envFiles: [String] = []
+    /// nil if the project's directory is that of the first file.
+    var directory: String?
 
     init(environment: ProjectEnvironment? = nil, files: [String] = [], envFiles: [String] = []) {
         self.environment = environment
@@ -30,6 +32,7 @@ package struct FileSelection: Sendable, Hashable, CustomStringConvertible {
             case "--environment": environment = try? ProjectEnvironment(value)
             case "-f": files.append(path)
             case "--env-file": envFiles.append(path)
+            case "--project-directory": directory = path
             default: return nil
             }
         }
@@ -42,7 +45,10 @@ package struct FileSelection: Sendable, Hashable, CustomStringConvertible {
 
     /// The options of `sctl deploy` that select the same files.
     package var description: String {
-        let options = [("--environment", environment.map { [$0.name] } ?? []), ("-f", files), ("--env-file", envFiles)]
+        let options: [(String, [String])] = [
+            ("--environment", environment.map { [$0.name] } ?? []), ("-f", files), ("--env-file", envFiles),
+            ("--project-directory", directory.map { [$0] } ?? []),
+        ]
         return options.flatMap { option, values in values.map { "\(option) \($0.shellWord)" } }.joined(separator: " ")
     }
 }

@@ -39,6 +39,7 @@ final class LoadContext {
     private(set) var diagnostics: [Diagnostic] = []
     private var counts: [Diagnostic.Severity: Int] = [:]
     private var hasDocuments = false
+    private var hasInvalidText: Bool = false
     private var remainingSize = maximumProjectSize
     /// The variables that were used without a value or a default, and the offset of their first use.
     private var unsetVariables: [String: Int] = [:]
@@ -92,7 +93,8 @@ final class LoadContext {
     }
 
     func reportUnsetVariables() {
-        guard let offset = unsetVariables.values.min() else { return }
+        // The variables may be in the file that could not be read.
+        guard let offset = unsetVariables.values.min(), !hasInvalidText else { return }
         let names = unsetVariables.keys.sorted().joined(separator: ", ")
         let file = path(replacing: ".env")
         let message =
@@ -135,18 +137,26 @@ final class LoadContext {
         return [.file, .other].contains(files.kind(of: path)) ? path : nil
     }
 
-    /// Reads a file that `place` refers to, and returns its bytes with the offset of the first one.
+    /// Reads a file that `place` refers to, and returns its text with the offset of the first byte.
     func read(_ path: String, for place: Located?) -> (bytes: [UInt8], start: Int)? {
         guard charge(4096, at: place?.node.offset) else { return nil }
+        let text: TextFile
         do {
-            let bytes = try files.read(path, limit: Self.maximumFileSize)
-            guard charge(bytes.count, at: place?.node.offset) else { return nil }
-            return (bytes, sources.add(displayName(of: path), bytes))
+            text = TextFile(try files.read(path, limit: Self.maximumFileSize))
         } catch {
             (files.kind(of: path) == nil ? failForMissingFile : fail)(
                 "cannot read \(displayName(of: path)): \(error)",
                 place
             )
+            return nil
+        }
+        guard charge(text.bytes.count, at: place?.node.offset) else { return nil }
+        let start: Int = sources.add(displayName(of: path), text.bytes)
+        do {
+            return (try text.validated(), start)
+        } catch {
+            hasInvalidText = true
+            report(Diagnostic(.error, "", at: start + error.offset, error.message))
             return nil
         }
     }

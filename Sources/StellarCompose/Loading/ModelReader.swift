@@ -84,7 +84,34 @@ struct ModelReader {
         )
         var model = reader.model(of: zip(paths, places).compactMap { context.parse($0, for: $1) })
         model[key: "name"] = nil
-        return model
+        return reader.withOwnDefaults(model)
+    }
+
+    /// Fills in what an included project takes from its own directory and `.env`: build contexts, and variables without values.
+    private func withOwnDefaults(_ model: JSONNode) -> JSONNode {
+        func resolved(_ entry: Located) -> JSONNode {
+            var node: JSONNode = entry.node
+            node[key: "environment"] = entry["environment"]?.mapMembers { name, value in
+                guard value.node.value == .null, variables[name] != nil else { return value.node }
+                return context.use(name, from: variables).map { value.node.with(.string($0)) }
+            }
+            node[key: "pre_start"] = entry["pre_start"]?.mapItems(resolved)
+            node[key: "build"]?.setDefault(
+                .string(LexicalPath.relative(directory, to: projectDirectory)),
+                forKey: "context"
+            )
+            return node
+        }
+        return Located(model, path: "").mapMembers { section, entries in
+            if Normalizer.serviceSections.contains(section) { return entries.mapMembers { resolved($1) } }
+            guard section == "configs" else { return entries.node }
+            return entries.mapMembers { _, config in
+                guard let name = config.node[key: "environment"]?.scalarText, variables[name] != nil else {
+                    return config.node
+                }
+                return ModelResolver.config(config, variables: variables, context: context)
+            }
+        }
     }
 
     // MARK: extends

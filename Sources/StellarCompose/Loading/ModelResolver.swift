@@ -23,7 +23,11 @@ struct ModelResolver {
         }
         for name in unknown.sorted() { context.warn("no service has the profile \(quoted(name))", at: nil) }
         return Located(model, path: "").mapMembers { section, entries in
-            if section == "configs" { return entries.mapMembers { config($1).map { withOwnEnvFile($0, at: "file") } } }
+            if section == "configs" {
+                return entries.mapMembers {
+                    withOwnEnvFile(Self.config($1, variables: variables, context: context), at: "file")
+                }
+            }
             if section == "secrets" { return entries.mapMembers { withOwnEnvFile($1.node, at: "file") } }
             guard Normalizer.serviceSections.contains(section) else { return entries.node }
             return entries.mapMembers { isEnabled($1.node) ? service($1, isActive: isActive) : nil }
@@ -49,7 +53,8 @@ struct ModelResolver {
         return entry
     }
 
-    private func config(_ place: Located) -> JSONNode? {
+    /// Replaces the `environment` of a config with its `content`.
+    static func config(_ place: Located, variables: [String: String], context: LoadContext) -> JSONNode {
         guard let source = place["environment"] else { return place.node }
         var config = place.node
         config[key: "environment"] = nil

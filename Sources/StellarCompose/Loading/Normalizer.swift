@@ -68,7 +68,12 @@ struct Normalizer {
         case "build": return build(place)
         case "healthcheck": return mapping(place) { $0 == "test" ? healthTest($1) : $1.node }
         case "deploy": return mapping(place) { $0 == "labels" ? dictionary($1, missing: .string("")) : $1.node }
-        case "pre_start":
+        case "label_file": return place.mapItems(path)
+        case "develop":
+            return place.mapMembers { key, rules in
+                key == "watch" ? rules.mapItems { $0.mapMembers { $0 == "path" ? path($1) : $1.node } } : rules.node
+            }
+        case "pre_start", "post_start", "pre_stop":
             return place.mapItems { step in
                 mapping(step) {
                     ["command", "environment", "env_file"].contains($0) ? serviceValue(key: $0, $1) : $1.node
@@ -174,24 +179,28 @@ struct Normalizer {
     }
 
     private func extraHosts(_ place: Located) -> JSONNode {
-        func entry(name: Substring, address: Substring, at item: Located) -> JSONNode {
-            item.node.with(.string("\(name)=\(address.filter { $0 != "[" && $0 != "]" })"))
+        func entries(name: Substring, addresses: Substring, at item: Located) -> [JSONNode] {
+            let all: [Substring] = addresses.split(separator: ",", omittingEmptySubsequences: false)
+            // Each address repeats the name.
+            guard context.charge(all.count * (64 + name.utf8.count), at: item.node.offset) else { return [] }
+            return all.map { item.node.with(.string("\(name)=\($0.filter { $0 != "[" && $0 != "]" })")) }
         }
         guard let members = place.node.objectMembers else {
-            return place.mapItems { item in
+            let listed: [JSONNode] = place.items.flatMap { item -> [JSONNode] in
                 guard let text = item.node.scalarText, let split = text.firstIndex(of: "=") ?? text.firstIndex(of: ":")
                 else {
-                    return context.reject(item, expected: "NAME=ADDRESS")
+                    return context.reject(item, expected: "NAME=ADDRESS") ?? []
                 }
-                return entry(name: text[..<split], address: text[split...].dropFirst(), at: item)
+                return entries(name: text[..<split], addresses: text[split...].dropFirst(), at: item)
+            }
+            return place.node.with(.array(listed))
+        }
+        let mapped: [JSONNode] = members.flatMap { member in
+            place.child(member.node, named: member.name).items.flatMap { item in
+                context.text(of: item).map { entries(name: member.name[...], addresses: $0[...], at: item) } ?? []
             }
         }
-        let entries = members.flatMap { member in
-            place.child(member.node, named: member.name).items.compactMap { item in
-                context.text(of: item).map { entry(name: member.name.prefix(256), address: $0[...], at: item) }
-            }
-        }
-        return place.node.with(.array(entries))
+        return place.node.with(.array(mapped))
     }
 
     private func build(_ place: Located) -> JSONNode? {

@@ -40,7 +40,7 @@ struct TraefikServer {
             return names.contains(mount["target"]?.text.pathParts.last ?? "") ? [path] : names.map { "\(path)/\($0)" }
         }
         guard let path = paths.first(where: { files.kind(of: $0) == .file }),
-            let bytes = try? files.read(path, limit: AppFile.maximumSize)
+            let bytes = try? TextFile(files.read(path, limit: AppFile.maximumSize)).validated()
         else {
             let targets = services.flatMap { ($0["volumes"]?.items ?? []) + ($0["configs"]?.items ?? []) }
                 .map { ($0["target"] ?? $0["source"])?.text.pathParts.last ?? "" }

@@ -54,6 +54,7 @@ extension ServiceTranslator {
             fix = port.removal + service.adding("\(address)\(free):\(target)", to: "ports")
         }
         let advice = ClusterListener.advice(forPortHeldBy: listener.rawValue)
-        diagnostics.require(port, "\(listener.rawValue) has port \(number) by default; \(advice)", fix: fix)
+        let message: String = "\(listener.rawValue) has port \(number) by default; \(advice)"
+        diagnostics.require(port, message, fix: fix, listener: listener)
     }
 }

@@ -66,7 +66,8 @@ struct ProjectTranslator {
     let directory: String
     let files: any ProjectFiles
     let home: String?
-    private(set) var mountedPaths: [MountedPath] = []
+    private(set) var mountedPaths: MountedPaths
+    let references: ServiceReferences
     /// The services and the jobs.
     let services: [ComposeValue]
     /// The services of all profiles.
@@ -93,7 +94,9 @@ struct ProjectTranslator {
         home = project.environment["HOME"].flatMap { $0.pathParts.isEmpty ? nil : $0 }
         services = Normalizer.serviceSections.flatMap { root[$0]?.entries ?? [] }
         declaredServices = ComposeValue(node: project.declaredServices, path: "services", offset: 0).entries
-        mountedPaths = findMountedPaths()
+        references = ServiceReferences(of: services, hasSecrets: root["secrets"] != nil)
+        mountedPaths = MountedPaths(files: files)
+        mountedPaths.add(findMountedPaths())
         fallbacks.aliases = findVolumeAliases()
     }
 
@@ -147,11 +150,7 @@ struct ProjectTranslator {
             reads: ["file", "environment", "external", "name", "x-generate"],
             ignores: ["labels"]
         )
-        let isUsed = services.contains { service in
-            service["secrets"]?.items.contains { $0["source"]?.text == secret.key } == true
-                || service.node.text(indented: false).contains("secret://\(secret.key)")
-        }
-        guard isUsed else {
+        guard references.uses(secret: secret.key) else {
             // A secret that only builds use stays on this machine.
             let grants = services.flatMap { $0["build"]?["secrets"]?.items ?? [] }
             if !grants.contains(where: { $0["source"]?.text == secret.key }) {
@@ -175,9 +174,9 @@ struct ProjectTranslator {
             where ["enable_ipv4": false, "enable_ipv6": true][family.key] == (family.flag == true) {
                 diagnostics.warn(family, "has no effect; services reach each other over IPv4")
             }
-            if let subnets = network["ipam"]?["config"], !subnets.items.isEmpty {
+            for setting in network["ipam"]?.entries ?? [] where !setting.items.isEmpty && setting.text != "default" {
                 diagnostics.warn(
-                    subnets,
+                    setting,
                     "has no effect; addresses come from the cluster's range, so change any setting that names this subnet"
                 )
             }

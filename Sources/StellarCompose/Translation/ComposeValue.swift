@@ -14,17 +14,19 @@ struct ComposeValue {
     var isItem = false
 
     /// The members of a mapping, including those without a value.
-    var entries: [ComposeValue] {
-        guard case .object(let members) = node.value else { return [] }
-        return members.map {
-            ComposeValue(
-                node: $0.node,
-                key: $0.name,
-                path: path.isEmpty ? $0.name : "\(path).\($0.name)",
-                offset: $0.offset,
-                keys: isItem ? nil : keys.map { [name = $0.name] parents in parents + [name] }
-            )
-        }
+    var entries: [ComposeValue] { node.objectMembers?.map(value(of:)) ?? [] }
+
+    /// The member of a mapping, even if it has no value.
+    func entry(_ name: String) -> ComposeValue? { node.objectMembers?.first { $0.name == name }.map(value(of:)) }
+
+    private func value(of member: JSONNode.Member) -> ComposeValue {
+        ComposeValue(
+            node: member.node,
+            key: member.name,
+            path: path.isEmpty ? member.name : "\(path).\(member.name)",
+            offset: member.offset,
+            keys: isItem ? nil : keys.map { $0 + [member.name] }
+        )
     }
 
     /// The items of a list. Any other value counts as a list of one item.
@@ -36,7 +38,7 @@ struct ComposeValue {
     }
 
     /// The member of a mapping; nil if it is missing or has no value.
-    subscript(name: String) -> ComposeValue? { entries.first { $0.key == name && !$0.isNull } }
+    subscript(name: String) -> ComposeValue? { entry(name).flatMap { $0.isNull ? nil : $0 } }
 
     var isNull: Bool { node.value == .null }
 
@@ -135,9 +137,16 @@ struct Diagnostics {
         all[all.count - 1].fix = fix
     }
 
-    mutating func require(_ value: ComposeValue, _ message: String, fix: [OverrideEdit] = []) {
-        requirements.append(Diagnostic(.warning, value.path, at: value.offset, message))
-        requirements[requirements.count - 1].fix = fix
+    mutating func require(
+        _ value: ComposeValue,
+        _ message: String,
+        fix: [OverrideEdit] = [],
+        listener: ClusterListener? = nil
+    ) {
+        var requirement: Diagnostic = Diagnostic(.warning, value.path, at: value.offset, message)
+        requirement.fix = fix
+        requirement.listener = listener
+        requirements.append(requirement)
     }
 
     mutating func warn(_ value: ComposeValue, _ message: String) {

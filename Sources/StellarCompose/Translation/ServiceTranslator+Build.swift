@@ -6,10 +6,10 @@ extension ServiceTranslator {
         let flags = ["pull", "no_cache"]
         diagnostics.check(
             value,
-            reads: unchanged + flags + ["args", "secrets", "additional_contexts"],
+            reads: unchanged + flags + ["args", "secrets", "additional_contexts", "cache_from", "shm_size", "ulimits"],
             ignores: ["isolation"],
             lacks: [
-                "cache_from": "the builder uses its local cache", "cache_to": "the builder uses its local cache",
+                "cache_to": "the builder uses its local cache",
                 "labels": "use LABEL in the Dockerfile", "platforms": "the image is built for the nodes' CPU",
                 "tags": "name the image with \"image\"", "provenance": "the image gets no attestations",
                 "sbom": "the image gets no attestations",
@@ -22,6 +22,19 @@ extension ServiceTranslator {
         output.set("build", to: value.with([:]))
         for entry in (unchanged + flags).compactMap({ value[$0] }) where entry.node.value != .string("") {
             output.set("build.\(entry.key)", to: flags.contains(entry.key) ? entry.asBool : entry.asString)
+        }
+        if let size = value["shm_size"] { self.size("build.shm_size", size) }
+        if let limits = value["ulimits"] { ulimits(limits, at: "build.ulimits") }
+        for cache in value["cache_from"]?.items ?? [] where !cache.text.isEmpty {
+            let image: Substring = cache.text.trimmingPrefix("type=registry,ref=")
+            guard ImageReference(String(image)) != nil else {
+                diagnostics.warn(
+                    cache,
+                    "\(quoted(cache.text)) has no effect; only an image in a registry can be a cache"
+                )
+                continue
+            }
+            output.append(cache.with(String(image)), to: "build.cache_from")
         }
         // An argument whose variable is not set has no value, so that the Dockerfile's default applies.
         for argument in value["args"]?.entries ?? [] where !argument.isNull {

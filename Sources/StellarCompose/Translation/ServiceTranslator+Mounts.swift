@@ -99,7 +99,7 @@ extension ServiceTranslator {
                 diagnostics.warn(name, "\(effect): the volume belongs to this app, and other projects cannot share it")
             }
             if let native = declaration["x-stellar"] { diagnostics.check(native, reads: ["scope"]) }
-        } else if let declared = project.root["volumes"]?.entries, !declared.contains(where: { $0.key == source }) {
+        } else if let declared = project.root["volumes"], declared.entry(source) == nil {
             diagnostics.warn(mount, "\(quoted(source)) is not in the top-level \"volumes\"; check its spelling")
         }
         let options = declaration?["driver_opts"]
@@ -148,7 +148,7 @@ extension ServiceTranslator {
                 "\(replicas) replicas would write to \(quoted(source)), which corrupts a database. Declare a named volume with "
                     + "x-stellar: {scope: app} to share it on one node, or {scope: replica} to give each replica its own"
             )
-        } else if scope == nil, project.services.count(where: { $0.mounts(source) }) > 1 {
+        } else if scope == nil, project.references.mountCounts[source, default: 0] > 1 {
             scope = mount.with("app")
         }
         var volume = mount.with([
@@ -209,7 +209,7 @@ extension ServiceTranslator {
         let isSystemPath = (["/dev", "/lib", "/proc", "/sys"] + (mount.isReadOnly ? ["/run", "/var/run"] : []))
             .contains(where: source.isPath(atOrBelow:))
         let isOptional = Mount(source: source, destination: mount["target"]?.text ?? "").isOptional
-        let creates = mount.createsSource && !source.looksLikeFile && !isSystemPath && !isOptional
+        let creates = mount.createsSource && !source.hasKnownFileName && !isSystemPath && !isOptional
         let bind = mount.with([
             "source": mount.with(source), "destination": mount["target"]?.node,
             "options": options.isEmpty ? nil : mount.with(.array(options.map(mount.with))),
@@ -224,22 +224,34 @@ extension ServiceTranslator {
         let (kind, target) = (
             runsOnEveryNode ? project.files.kind(of: path) : project.mountedKind(of: path), mount["target"]?.text ?? ""
         )
-        let overlapping = project.mountedPaths.filter { $0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path) }
+        let overlapping: [MountedPaths.Entry] = project.mountedPaths.overlapping(path)
         if kind == .other { return diagnostics.refuse(mount, "\(source) is not a regular file or a directory") }
         if kind == nil, mount["type"]?.text == "bind",
             !overlapping.contains(where: \.mount.createsSource)
         {
             return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         }
-        if !mount.isReadOnly,
-            let twin = project.mountedPaths.first(where: {
-                $0.path != path && project.files.isSameDirectory($0.path, path)
-            })
-        {
-            let other = LexicalPath.relative(twin.path, to: project.directory)
+        if !mount.isReadOnly, let twin = project.mountedPaths.twin(of: path) {
+            let other = LexicalPath.relative(twin, to: project.directory)
             return diagnostics.refuse(
                 mount,
                 "\(source) and \(other) lead to the same files; use one of these paths for both"
+            )
+        }
+        // Volumes are told apart by their paths, so the link would get a copy of its own.
+        if let target = project.linkTarget(of: path),
+            let other = project.mountedPaths.overlapping(target).first(where: {
+                !mount.isReadOnly || !$0.mount.isReadOnly
+            })
+        {
+            let (real, shared): (String, String) =
+                (
+                    LexicalPath.relative(target, to: project.directory),
+                    LexicalPath.relative(other.path, to: project.directory)
+                )
+            return diagnostics.refuse(
+                mount,
+                "\(source) leads through a link to files that \(other.service) mounts as \(shared); mount \(real) instead"
             )
         }
         if runsOnEveryNode, !mount.isReadOnly {
@@ -304,7 +316,7 @@ extension ServiceTranslator {
         let source = LexicalPath.relative(path, to: project.directory)
         let kind = project.mountedKind(of: path)
         let name = Self.volumeName(for: source, isFile: kind == .file)
-        let users = project.mountedPaths.filter { path.isPath(atOrBelow: $0.path) }
+        let users: [MountedPaths.Entry] = project.mountedPaths.containing(path)
         let services = Set(users.map(\.service)).sorted()
         let isShared = services.count > 1 || replicaCount > 1 || isDeclaredShareable(mount)
         if project.volumeSources[name] == nil {
@@ -388,35 +400,43 @@ extension ServiceTranslator {
     private mutating func declaration(of use: ComposeValue, in section: String) -> ComposeValue? {
         diagnostics.check(use, reads: ["source", "target", "uid", "gid", "mode"])
         let name = use["source"]?.text ?? ""
-        if let found = project.root[section]?.entries.first(where: { $0.key == name }) { return found }
+        if let found = project.root[section]?.entry(name) { return found }
         diagnostics.refuse(use, "\(quoted(name)) is not declared; add it to the top-level \"\(section)\"")
         return nil
     }
 }
 
 extension ProjectTranslator {
-    /// A service's mount of a path in the project. The path is absolute.
-    typealias MountedPath = (path: String, service: String, mount: ComposeValue)
-
     /// The relative form of a mount's source; nil for a path on the node.
     fileprivate func projectPath(_ source: String) -> String? {
         let path = LexicalPath.absolute(source, in: directory)
         guard source.isAbsolutePath else { return LexicalPath.relative(path, to: directory) }
         // The shell's $PWD can reach the project through a symbolic link.
         let parents = sequence(first: path) { LexicalPath.parent(of: $0) }.prefix { $0 != "/" }
-        return parents.first { files.isSameDirectory($0, directory) }.map { LexicalPath.relative(path, to: $0) }
+        guard let real = files.realPath(of: directory) else { return nil }
+        return parents.first { files.realPath(of: $0) == real }.map { LexicalPath.relative(path, to: $0) }
+    }
+
+    /// The place in the project that a path reaches through a symbolic link; nil if it has none, or leaves the project.
+    fileprivate func linkTarget(of path: String) -> String? {
+        guard let real = files.realPath(of: path), real != path, let top = files.realPath(of: directory),
+            real.isPath(atOrBelow: top)
+        else { return nil }
+        let target: String = LexicalPath.absolute(LexicalPath.relative(real, to: top), in: directory)
+        return target == path ? nil : target
     }
 
     /// This includes inactive profiles, so that a directory remains a volume while the service that fills it is left out.
-    func findMountedPaths() -> [MountedPath] {
+    func findMountedPaths() -> [MountedPaths.Entry] {
         (services + declaredServices).flatMap { service in
             (service["volumes"]?.items ?? []).compactMap { mount in
                 guard let source = mount["source"]?.text, mount["content"] == nil else { return nil }
                 let path = mount["type"]?.text == "bind" ? source : root["volumes"]?[source]?.boundDevice
                 return path.flatMap(projectPath).map {
-                    (
-                        LexicalPath.absolute($0, in: directory), service.key,
-                        mount.restricted(by: root["volumes"]?[source])
+                    MountedPaths.Entry(
+                        path: LexicalPath.absolute($0, in: directory),
+                        service: service.key,
+                        mount: mount.restricted(by: root["volumes"]?[source])
                     )
                 }
             }
@@ -426,23 +446,41 @@ extension ProjectTranslator {
     /// Whether a mounted path is a file or a directory. A missing path counts as a file if it is mounted writable and named
     /// like one, because a fresh clone lacks data files such as `./app.db`. Any other missing path gives nil.
     fileprivate func mountedKind(of path: String) -> ProjectFileKind? {
-        let isWritten = mountedPaths.contains {
-            $0.path == path && !$0.mount.isReadOnly && $0.mount["type"]?.text == "bind"
-        }
+        let isWritten = mountedPaths.at(path).contains { !$0.mount.isReadOnly && $0.mount["type"]?.text == "bind" }
         return files.kind(of: path) ?? (isWritten && path.looksLikeFile ? .file : nil)
     }
 
     /// Whether a container can write to a path or to anything in it.
     fileprivate func isWritable(_ path: String) -> Bool {
-        mountedPaths.contains {
-            !$0.mount.isReadOnly && ($0.path.isPath(atOrBelow: path) || path.isPath(below: $0.path))
-        }
+        mountedPaths.overlapping(path).contains { !$0.mount.isReadOnly }
     }
 }
 
 extension String {
+    private static let fileEndings: Set<Substring> = Set(
+        """
+        cer cf cfg cnf conf config crt css csv db env hcl html ini jar jks js json key list log lua p12 pem pfx php pid \
+        properties pub py rb rc rules service sh sock sql sqlite sqlite3 template toml tpl txt xml yaml yml
+        """.split(separator: " ")
+    )
+
+    /// Whether a path on the node surely names a file. A directory may have any other ending, such as a domain's.
+    fileprivate var hasKnownFileName: Bool {
+        looksLikeFile && (hasSuffix("file") || Self.fileEndings.contains(lowercased().split(separator: ".").last ?? ""))
+    }
+
     fileprivate var looksLikeFile: Bool {
-        !contains(/\.(com|org|net|io)$/) && firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil
+        // A regular expression would be compiled for each mount.
+        let name: String = pathParts.last ?? ""
+        guard !hasSuffix("/") else { return false }
+        let stem: Substring = name.dropLast(4)
+        let capital: Substring.Index? = stem.lastIndex { !("a"..."z").contains($0) }
+        if name.hasSuffix("file"), let capital, stem[capital].isUppercase, stem[capital...].count > 1 { return true }
+        guard let dot = name.lastIndex(of: "."), let before = name[..<dot].last, before != "." else { return false }
+        let ending: Substring = name[dot...].dropFirst()
+        return (2...10).contains(ending.count) && ending.first?.isLetter == true
+            && ending.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
+            && !["com", "org", "net", "io"].contains(ending)
     }
 }
 
@@ -464,16 +502,11 @@ extension ComposeValue {
 
     fileprivate var readOnlyNode: JSONNode? { isReadOnly ? with(.bool(true)) : nil }
 
-    /// Whether a service mounts a volume or path.
-    fileprivate func mounts(_ source: String) -> Bool {
-        self["volumes"]?.items.contains { $0["source"]?.text == source } == true
-    }
-
     /// Whether Docker creates a directory if the source of this bind mount is missing, as it does for the short syntax.
     fileprivate var createsSource: Bool { self["bind"]?["create_host_path"]?.flag == true }
 
     /// File permissions in octal. YAML reads `0440` and `0o440` as octal, and `288` as decimal.
-    fileprivate var fileMode: String {
+    var fileMode: String {
         guard case .number(let digits) = node.value, let mode = Int(digits) else {
             return text.replacing("0o", with: "0")
         }

@@ -33,8 +33,7 @@ extension ServiceTranslator {
 
     /// Adds the names that other services give this one with `links: [SERVICE:ALIAS]`.
     mutating func linkAliases() {
-        for link in project.services.flatMap({ $0["links"]?.items ?? [] }) where link.text.hasPrefix(service.key + ":")
-        {
+        for link in project.references.links[service.key] ?? [] {
             addAlias(String(link.text.dropFirst(service.key.count + 1)), at: link)
         }
     }
@@ -99,7 +98,7 @@ extension ServiceTranslator {
     }
 
     private mutating func join(_ network: ComposeValue) {
-        let definition = project.root["networks"]?.entries.first { $0.key == network.key }
+        let definition = project.root["networks"]?.entry(network.key)
         if definition == nil, network.key != "default" {
             return diagnostics.refuse(network, "is not defined; add it to the top-level \"networks\"")
         }

@@ -29,9 +29,7 @@ struct ServiceTranslator {
         isJob =
             !service.path.hasPrefix("services.") || service["x-stellar"]?["job"] != nil
             || service["deploy"]?["mode"]?.text == "replicated-job"
-            || project.services.contains {
-                $0["depends_on"]?[service.key]?["condition"]?.text == DependencyCondition.completed.rawValue
-            }
+            || project.references.awaited.contains(service.key)
     }
 
     mutating func translate() -> JSONNode {
@@ -87,6 +85,7 @@ struct ServiceTranslator {
             "resources": "deploy.resources.limits", "reservations": "deploy.resources.reservations",
             "capabilities": "cap_add or cap_drop", "files": "configs", "no_new_privileges": "security_opt",
             "aliases": "networks.NAME.aliases", "secret_versions": "secrets", "keep_logs": "logging.driver",
+            "image_check": "healthcheck",
         ]) { first, _ in first }
 
     /// Each setting has one spelling, so `x-stellar` takes only what Compose cannot say.
@@ -109,10 +108,12 @@ struct ServiceTranslator {
             if let command { output.set("process.command", to: command) }
             return
         }
-        guard let command else {
+        if let command { return output.set("process.args", to: command) }
+        // Docker keeps the image's command only if the list has no element at all.
+        guard entrypoint.items.isEmpty else {
             return diagnostics.refuse(entrypoint, "is empty, so the service also needs a \"command\"")
         }
-        output.set("process.args", to: command)
+        output.set("process.skip_entrypoint", to: entrypoint.with(.bool(true)))
     }
 
     mutating func pullPolicy(_ value: ComposeValue) {
@@ -202,12 +203,12 @@ struct ServiceTranslator {
         output.set(field, to: value.asNumber)
     }
 
-    mutating func ulimits(_ value: ComposeValue) {
-        guard value.isMapping else { return output.set("ulimits", to: value.node) }
+    mutating func ulimits(_ value: ComposeValue, at field: String = "ulimits") {
+        guard value.isMapping else { return output.set(field, to: value.node) }
         for limit in value.entries {
             if limit.isMapping { diagnostics.check(limit, reads: ["soft", "hard"]) }
             let pair = limit.with(["soft": limit["soft"]?.asNumber, "hard": limit["hard"]?.asNumber])
-            output.merge(limit.with(["ulimits": limit.with([limit.key: limit.isMapping ? pair : limit.asNumber])]))
+            output.set(field, to: limit.with([limit.key: limit.isMapping ? pair : limit.asNumber]))
         }
     }
 
@@ -231,7 +232,7 @@ struct ServiceTranslator {
     /// Whether the service has no data, and no network or limit that rules out a second replica on its node.
     private var canRunTwice: Bool {
         ["volumes", "mounts", "network", "availability", "mode"].allSatisfy { output[key: $0] == nil }
-            && !project.services.contains { Self.isNamed(service, by: $0["network_mode"]?.text ?? "") }
+            && !project.references.networkModes.contains { Self.isNamed(service, by: $0) }
     }
 
     mutating func dependencies(_ value: ComposeValue) {
@@ -244,7 +245,7 @@ struct ServiceTranslator {
                         + "If it does not reconnect by itself, use \(Remedy("restart")) after the deploy"
                 )
             }
-            let exists = project.services.contains { $0.key == dependency.key }
+            let exists = project.references.names.contains(dependency.key)
             guard exists || dependency["required"]?.flag != false else { continue }
             let condition = dependency["condition"]?.node ?? dependency.with(DependencyCondition.started.rawValue)
             output.merge(value.with(["depends_on": value.with([project.names.service(dependency.key): condition])]))
@@ -261,9 +262,7 @@ struct ServiceTranslator {
         if value["disable"]?.flag == true || words.first?.text == "NONE" {
             return output.set("health_check.type", to: value.with("none"))
         }
-        guard let kind = words.first else {
-            return diagnostics.warn(value, "has no \"test\", so the image's health check runs with its own timing")
-        }
+        guard let kind = words.first else { return healthTiming(value, in: "image_check", minimumStartPeriod: .zero) }
         let shell = [kind.with("/bin/sh"), kind.with("-c")]
         guard let start = ["CMD": [], "CMD-SHELL": shell][kind.text] else {
             return diagnostics.refuse(kind, "must start with CMD, CMD-SHELL or NONE")
@@ -271,12 +270,16 @@ struct ServiceTranslator {
         output.set("health_check.command", to: kind.with(.array(start + words.dropFirst().map(\.asString))))
         output.set("health_check.timeout", to: value.with(Self.healthTimeout))
         output.set("health_check.start_period", to: value.with(GoDuration.format(Self.minimumStartPeriod)))
+        healthTiming(value, in: "health_check", minimumStartPeriod: Self.minimumStartPeriod)
+    }
+
+    private mutating func healthTiming(_ value: ComposeValue, in field: String, minimumStartPeriod: Duration) {
         for time in value.entries where ["interval", "timeout", "start_period", "start_interval"].contains(time.key) {
-            let floor = time.key == "start_period" ? Self.minimumStartPeriod : .zero
+            let floor = time.key == "start_period" ? minimumStartPeriod : .zero
             if time.isNull || GoDuration.parse(time.text).map({ $0 <= floor }) == true { continue }
-            output.set("health_check.\(time.key)", to: time.node)
+            output.set("\(field).\(time.key)", to: time.node)
         }
-        if let retries = value["retries"] { limit("health_check.retries", retries) }
+        if let retries = value["retries"] { limit("\(field).retries", retries) }
     }
 
     /// Translates `restart`, or the `condition` and `max_attempts` of `deploy.restart_policy`.

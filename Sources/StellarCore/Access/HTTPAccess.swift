@@ -1,6 +1,3 @@
-import StellarCore
-import StellarNet
-
 /// The settings of an HTTP endpoint that can deny a request. An empty one restricts nothing.
 package struct HTTPAccess: Sendable, Hashable {
     /// The clients of a private host name without `allow`: RFC 1918, RFC 6598 (which Tailscale uses), RFC 4193, loopback and
@@ -13,20 +10,35 @@ package struct HTTPAccess: Sendable, Hashable {
     var users: [String: String]
     var networks: [String]
     var gate: Endpoint.HTTP.ForwardAuth?
+    /// Custom Caddy directives count, because they may add authentication.
     var directives: [String]
 
-    init(_ options: Endpoint.HTTP, host: String) {
-        let isPrivate = options.allowedNetworks.isEmpty && PrivateDomain.contains(host)
+    /// The restrictions that the settings state.
+    init(_ options: Endpoint.HTTP) {
         users = options.users
-        networks = isPrivate ? Self.privateNetworks : options.allowedNetworks
+        networks = options.allowedNetworks
         gate = options.forwardAuth
         directives = options.directives
     }
 
+    /// The restrictions that apply at a host name. A private name has an `allow` list by default.
+    package init(_ options: Endpoint.HTTP, host: String) {
+        self.init(options)
+        if networks.isEmpty, PrivateDomain.contains(host) { networks = Self.privateNetworks }
+    }
+
     var isEmpty: Bool { users.isEmpty && networks.isEmpty && gate == nil && directives.isEmpty }
 
+    /// Names the first restriction that is known to keep visitors out. Published ports are mainly IPv4, so a list with all
+    /// of it keeps nobody out.
+    var protection: String? {
+        if !users.isEmpty { return "password" }
+        if gate != nil { return "login" }
+        return networks.isEmpty || networks.contains("0.0.0.0/0") ? nil : "allow list"
+    }
+
     /// Whether this admits nobody whom `other` denies. A user with a new password is still the same user.
-    func isAtLeast(_ other: HTTPAccess) -> Bool {
+    package func isAtLeast(_ other: HTTPAccess) -> Bool {
         let hasUsers = other.users.isEmpty || !users.isEmpty && users.keys.allSatisfy { other.users[$0] != nil }
         let hasNetworks = other.networks.isEmpty || !networks.isEmpty && networks.allSatisfy(other.allows)
         return hasUsers && hasNetworks && (other.gate == nil || gate == other.gate)
@@ -68,19 +80,37 @@ package struct HTTPAccess: Sendable, Hashable {
     }
 }
 
-extension Endpoint {
-    /// The host and path at which the proxy serves the endpoint; nil if it does not.
-    var place: ProxyRoutes.Place? {
-        guard `protocol` == .http, let host else { return nil }
-        return ProxyRoutes.Place(host: host.lowercased(), path: http?.path ?? "")
-    }
+extension Endpoint.HTTP {
+    /// Whether the settings can deny a request.
+    package var restrictsAccess: Bool { !HTTPAccess(self).isEmpty }
 
-    var access: HTTPAccess { HTTPAccess(http ?? .init(), host: host ?? "") }
+    /// See ``HTTPAccess/protection``.
+    package var protection: String? { HTTPAccess(self).protection }
+
+    /// Adds restrictions to the settings of an endpoint at `host`. See ``HTTPAccess/add(_:prevails:)``.
+    package mutating func restrict(to other: HTTPAccess, host: String, prevails: Bool) {
+        let before: HTTPAccess = HTTPAccess(self, host: host)
+        var access: HTTPAccess = before
+        access.add(other, prevails: prevails)
+        users = access.users
+        forwardAuth = access.gate
+        directives = access.directives
+        if access.networks != before.networks { allowedNetworks = access.networks }
+    }
+}
+
+extension Endpoint {
+    package var access: HTTPAccess { HTTPAccess(http ?? .init(), host: host ?? "") }
+
+    /// Whether the proxy may refuse a visitor of a host name without an `allow` list.
+    package static func mayBePrivate(_ host: String) -> Bool {
+        PrivateDomain.contains(host) || IPv4Address(host) != nil
+    }
 }
 
 extension [Endpoint] {
     /// The endpoint that would get the requests for `place`, and pass them on with the same path.
-    func serving(_ place: ProxyRoutes.Place, stripsPath: Bool) -> Endpoint? {
+    package func serving(_ place: ProxyPlace, stripsPath: Bool) -> Endpoint? {
         let candidates = filter { $0.place?.host == place.host && $0.http?.stripsPath ?? false == stripsPath }
         if let same = candidates.first(where: { $0.place == place }) { return same }
         guard !stripsPath else { return nil }
@@ -91,7 +121,7 @@ extension [Endpoint] {
     }
 
     /// The restrictions that a replica with these endpoints relies on at `place`. A new way to reach it needs all of them.
-    func restrictions(at place: ProxyRoutes.Place, stripsPath: Bool) -> [HTTPAccess] {
+    package func restrictions(at place: ProxyPlace, stripsPath: Bool) -> [HTTPAccess] {
         serving(place, stripsPath: stripsPath).map { [$0.access] } ?? filter { $0.place != nil }.map(\.access)
     }
 

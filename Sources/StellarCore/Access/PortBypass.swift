@@ -39,15 +39,6 @@ extension Service {
     }
 }
 
-extension Endpoint.HTTP {
-    /// Names what keeps visitors out; nil if nothing does. Published ports are mainly IPv4, so a list with all of it keeps nobody out.
-    package var protection: String? {
-        if !users.isEmpty { return "password" }
-        if forwardAuth != nil { return "login" }
-        return allowedNetworks.isEmpty || allowedNetworks.contains("0.0.0.0/0") ? nil : "allow list"
-    }
-}
-
 extension PublishedPort.Place {
     package var isLoopback: Bool {
         if case .subnet(let subnet) = self { return subnet.prefixLength >= 8 && subnet.network.octets[0] == 127 }

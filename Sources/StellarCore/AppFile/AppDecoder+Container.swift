@@ -1,28 +1,5 @@
-/// Decodes the less common container options: logging, host names, ulimits, sysctls and devices.
+/// Decodes the less common container options: host names, ulimits, sysctls and devices.
 extension AppDecoder {
-    mutating func logging(_ fields: DocumentReader.Fields) -> LogLimits {
-        var limits = LogLimits()
-        let hints = [
-            "driver":
-                "logs are stored on the replica's node, so remove it. For none, set \"keep_logs\": false on the service",
-            "options": "use \"max_size\" and \"max_files\"",
-        ]
-        guard let inner = object("logging", in: fields, of: "logging", schema: AppSchema.logging, hints: hints) else {
-            return limits
-        }
-        if let size = bytes(inner, "max_size") {
-            let range: ClosedRange<UInt64> = (64 << 10)...(1 << 40)
-            if !range.contains(size) {
-                report("max_size", of: inner, "invalid log size of \(size) bytes: use 64KiB to 1TiB")
-            }
-            limits.maxSize = size
-        }
-        if let files = reader.integer(inner, "max_files", "a number of files", in: 1...100) {
-            limits.maxFiles = Int(files)
-        }
-        return limits
-    }
-
     mutating func stopSignal(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "stop_signal"), !text.isEmpty else { return nil }
         if SignalName.number(text) != nil { return text }

@@ -5,7 +5,7 @@ extension AppDecoder {
         var endpoints: [Endpoint] = []
         var seen: [Endpoint: String] = [:]
         for place in places {
-            guard let endpoint = endpoint(place) else { continue }
+            guard let endpoint = Endpoint.table.decode(place, with: &self) else { continue }
             endpoints.append(endpoint)
             var key = endpoint
             key.http = nil
@@ -23,7 +23,7 @@ extension AppDecoder {
     }
 
     /// Decodes the short form, `HOST[/PATH]:PORT/https` or `…/http`, by expanding it to the long form.
-    private mutating func endpoint(short text: String, at place: DocumentReader.Place) -> Endpoint? {
+    mutating func endpoint(short text: String, at place: DocumentReader.Place) -> Endpoint? {
         let halves = text.split(separator: ":", omittingEmptySubsequences: false)
         let host = halves[0].prefix { $0 != "/" }
         let target = halves[halves.count - 1].split(separator: "/", omittingEmptySubsequences: false)
@@ -48,34 +48,13 @@ extension AppDecoder {
             ("service", .string("http")), ("protocol", .string("http")), ("host", .string(String(host))),
             ("port", .number("\(port)")), ("config", config.isEmpty ? .null : object(config)),
         ])
-        return endpoint(expanded)
-    }
-
-    private mutating func endpoint(_ place: DocumentReader.Place) -> Endpoint? {
-        if case .string(let text) = place.node.value { return endpoint(short: text, at: place) }
-        let config = "put it in \"config\""
-        let hints = [
-            "tls": config, "timeouts": config, "limits": config, "proxy_upstream_headers": config,
-            "proxy_try_duration": config, "proxy_fail_timeout": config, "path": config, "headers": config,
-            "basic_auth": config, "redirect": config, "forward_auth": config, "maintenance_page": config,
-            "name": "use \"service\"",
-        ]
-        guard let fields = object(place, of: "an endpoint", schema: AppSchema.endpoint, hints: hints) else {
-            return nil
-        }
-        let name = endpointName(fields)
-        let kind = kind(fields)
-        let host = host(fields, kind: kind)
-        let port = endpointPort(fields)
-        let http = http(fields, kind: kind, host: host)
-        guard let name, let kind, let port else { return nil }
-        return Endpoint(service: name, protocol: kind, host: host, port: port, http: http)
+        return Endpoint.table.decode(expanded, with: &self)
     }
 
     /// The maximum length of an endpoint's name. The name and its leading underscore (RFC 2782) form one DNS label.
     private static let maximumNameLength = Name.maximumLength - 1
 
-    private mutating func endpointName(_ fields: DocumentReader.Fields) -> String? {
+    mutating func endpointName(_ fields: DocumentReader.Fields) -> String? {
         guard let name = requiredName(fields, "service", of: "the endpoint") else { return nil }
         guard name.utf8.count <= Self.maximumNameLength else {
             let message = "\(quoted(name)) has \(name.utf8.count) characters; the limit is \(Self.maximumNameLength)"
@@ -89,7 +68,7 @@ extension AppDecoder {
     ///
     /// The API's enum numbers are also accepted, because some versions of `apps inspect --format json` print them. The
     /// original Stellar used 0 for tcp in app files, but not in its output.
-    private mutating func kind(_ fields: DocumentReader.Fields) -> Endpoint.Kind? {
+    mutating func endpointKind(_ fields: DocumentReader.Fields) -> Endpoint.Kind? {
         guard let node = fields.node("protocol") else {
             guard case .string(let host)? = fields.node("host")?.value else { return .tcp }
             return host.isEmpty ? .tcp : .http
@@ -110,7 +89,7 @@ extension AppDecoder {
         return nil
     }
 
-    private mutating func host(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?) -> String? {
+    mutating func host(_ fields: DocumentReader.Fields, kind: Endpoint.Kind) -> String? {
         guard let text = stringOrEmpty(fields, "host") else { return nil }
         if text.isEmpty {
             if kind == .http {

@@ -7,7 +7,7 @@ extension AppDecoder {
         var taken = Set((service.mounts.map(\.destination) + service.volumes.map(\.destination)).map(PathRule.normal))
         var files: [ServiceFile] = []
         for place in places {
-            guard let file = file(place) else { continue }
+            guard let file = ServiceFile.table.decode(place, with: &self) else { continue }
             if !taken.insert(PathRule.normal(file.destination)).inserted {
                 report(place, "\(quoted(file.destination)) is already the destination of a mount, a volume or a file")
             }
@@ -16,26 +16,16 @@ extension AppDecoder {
         return files
     }
 
-    private mutating func file(_ place: DocumentReader.Place) -> ServiceFile? {
+    mutating func file(short place: DocumentReader.Place) -> ServiceFile? {
         guard let node = ServiceFile.longForm(of: place.node) else {
             let example = "a file such as \"./nginx.conf:/etc/nginx/nginx.conf:ro\""
             reader.expected(example, place.node, place.path)
             return nil
         }
-        let hints = ["target": "use \"destination\""]
-        guard let fields = reader.object(node, place.path, of: "a file", known: AppSchema.file.names, hints: hints)
-        else { return nil }
-        let content = fileContent(fields)
-        let destination = destination(fields)
-        var file = ServiceFile(content ?? .text(""), destination: destination ?? "")
-        file.readOnly = reader.bool(fields, "read_only") ?? false
-        file.mode = fileMode(fields)
-        file.uid = ownerID(fields, "uid", "a user id")
-        file.gid = ownerID(fields, "gid", "a group id")
-        return content == nil || destination == nil ? nil : file
+        return ServiceFile.table.decode(DocumentReader.Place(node: node, path: place.path), with: &self)
     }
 
-    private mutating func fileContent(_ fields: DocumentReader.Fields) -> ServiceFile.Content? {
+    mutating func fileContent(_ fields: DocumentReader.Fields) -> ServiceFile.Content? {
         let given = ["source", "content", "digest"].filter { fields.node($0) != nil }
         guard given.count == 1, let name = given.first else {
             reader.report(fields.path, at: fields.offset, "needs exactly one of \"source\", \"content\" and \"digest\"")
@@ -70,22 +60,6 @@ extension ServiceFile {
         ]
         let members = values.map { JSONNode.Member($0, JSONNode($1, offset: node.offset), offset: node.offset) }
         return JSONNode(.object(members), offset: node.offset)
-    }
-
-    /// The file as an object of the app file.
-    var node: JSONNode {
-        var members = ObjectBuilder()
-        switch content {
-        case .source(let path): members.add("source", .string(path))
-        case .text(let text): members.add("content", .string(text))
-        case .digest(let digest): members.add("digest", .string(digest))
-        }
-        members.add("destination", .string(destination))
-        if readOnly { members.add("read_only", .bool(true)) }
-        if let mode { members.add("mode", .string("0" + String(mode, radix: 8))) }
-        if let uid { members.add("uid", .number("\(uid)")) }
-        if let gid { members.add("gid", .number("\(gid)")) }
-        return members.node
     }
 }
 

@@ -2,54 +2,9 @@
 extension AppDecoder {
     /// The valid range of proxy timeouts.
     static let proxyTimeouts = Duration.milliseconds(1)...Duration.seconds(86_400)
-    private static let hints = [
-        "max_body": "use \"limits\"", "compression": "use \"compress\"", "strip_prefix": "use \"strip_path\"",
-        "upstream_protocol": "use \"upstream\"", "sticky": "use \"policy\": \"cookie\"",
-    ]
-
-    mutating func http(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?, host: String?) -> Endpoint.HTTP? {
-        let schema = AppSchema.http
-        guard let inner = object("config", in: fields, of: "an endpoint's config", schema: schema, hints: Self.hints)
-        else { return nil }
-        if let kind, kind != .http {
-            report("config", of: fields, "applies only to http endpoints; remove it, or set \"protocol\": \"http\"")
-        }
-        var http = Endpoint.HTTP()
-        http.path = prefix(inner)
-        http.stripsPath = reader.bool(inner, "strip_path") ?? false
-        if let certificate = certificate(inner) { (http.tls, http.certificate) = (true, certificate) }
-        http.policy = choice(inner, "policy", "a policy") ?? .random
-        http.upstream = choice(inner, "upstream", "an upstream protocol") ?? .http
-        http.skipsVerification = reader.bool(inner, "insecure_skip_verify") ?? false
-        http.timeouts = reader.duration(inner, "timeouts", in: Self.proxyTimeouts)
-        http.proxyTryDuration = reader.duration(inner, "proxy_try_duration", in: .zero...Self.proxyTimeouts.upperBound)
-        http.proxyFailTimeout = reader.duration(inner, "proxy_fail_timeout", in: .zero...Self.proxyTimeouts.upperBound)
-        http.limits = limits(inner)
-        http.proxyUpstreamHeaders = headers(inner, "proxy_upstream_headers")
-        http.headers = headers(inner, "headers")
-        http.allowedNetworks = allowedNetworks(inner)
-        http.users = users(inner)
-        http.forwardAuth = forwardAuth(inner)
-        http.redirect = redirect(inner, from: host)
-        http.maintenancePage = maintenancePage(inner)
-        http.compresses = reader.bool(inner, "compress") ?? false
-        http.directives = directives(inner)
-        if http.stripsPath, http.path.isEmpty {
-            report("strip_path", of: inner, "has no effect without \"path\"")
-        }
-        if http.stripsPath, http.redirect != nil {
-            let message = "cannot be combined with \"redirect\", which keeps the path; remove one of them"
-            report("strip_path", of: inner, message)
-        }
-        if http.skipsVerification, http.upstream != .https {
-            let message = "applies only to replicas that serve HTTPS; set \"upstream\": \"https\", or remove it"
-            report("insecure_skip_verify", of: inner, message)
-        }
-        return http
-    }
 
     /// Decodes `tls`: a Boolean, `"internal"`, or the paths of certificate files. Returns `nil` if HTTPS is off.
-    private mutating func certificate(_ fields: DocumentReader.Fields) -> Endpoint.HTTP.Certificate? {
+    mutating func certificate(_ fields: DocumentReader.Fields) -> Endpoint.HTTP.Certificate? {
         guard let node = fields.node("tls") else { return nil }
         switch node.value {
         case .string(let text):
@@ -85,7 +40,7 @@ extension AppDecoder {
     /// The maximum length of an endpoint's path prefix.
     private static let maximumPathBytes = 256
 
-    private mutating func prefix(_ fields: DocumentReader.Fields) -> String {
+    mutating func pathPrefix(_ fields: DocumentReader.Fields) -> String {
         guard let text = reader.string(fields, "path"), !text.isEmpty, text != "/" else { return "" }
         let path = text.hasSuffix("/") ? String(text.dropLast()) : text
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
@@ -97,7 +52,7 @@ extension AppDecoder {
         return ""
     }
 
-    private mutating func limits(_ fields: DocumentReader.Fields) -> String {
+    mutating func bodyLimit(_ fields: DocumentReader.Fields) -> String {
         guard let limits = reader.string(fields, "limits"), !limits.isEmpty else { return "" }
         do {
             _ = try HumanSize.parse(limits)
@@ -133,7 +88,7 @@ extension AppDecoder {
     /// The maximum total size of an endpoint's directives. Caddy parses them again on every configuration change.
     private static let maximumDirectiveBytes = 16 << 10
 
-    private mutating func directives(_ fields: DocumentReader.Fields) -> [String] {
+    mutating func directives(_ fields: DocumentReader.Fields) -> [String] {
         let directives = reader.strings(fields, "caddy", of: "directives").map(\.text)
         if directives.reduce(0, { $0 + $1.utf8.count }) <= Self.maximumDirectiveBytes { return directives }
         report("caddy", of: fields, "is longer than \(Self.maximumDirectiveBytes) bytes")
@@ -142,7 +97,7 @@ extension AppDecoder {
 
     private static let maximumNetworks = 256
 
-    private mutating func allowedNetworks(_ fields: DocumentReader.Fields) -> [String] {
+    mutating func allowedNetworks(_ fields: DocumentReader.Fields) -> [String] {
         guard let node = fields.node("allow") else { return [] }
         let networks = reader.strings(fields, "allow", of: "networks").map(\.text)
         if case .array(let items) = node.value, !(1...Self.maximumNetworks).contains(items.count) {
@@ -169,7 +124,7 @@ extension AppDecoder {
     /// The default of `caddy hash-password`. Each further step doubles the CPU time that any visitor can make the proxy spend.
     private static let maximumHashCost = 14
 
-    private mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
+    mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
         var users: [String: String] = [:]
         if fields.node("basic_auth")?.objectMembers?.isEmpty == true {
             report("basic_auth", of: fields, "has no users, so it would let everyone in; add one, or remove it")

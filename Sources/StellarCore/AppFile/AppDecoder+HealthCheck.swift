@@ -1,4 +1,4 @@
-/// Decodes a service's `health_check`.
+/// Decodes the probe of a service's `health_check`.
 extension AppDecoder {
     /// The valid range of health check intervals and timeouts.
     static let healthTimes = Duration.milliseconds(100)...Duration.seconds(86_400)
@@ -8,27 +8,8 @@ extension AppDecoder {
         "grpc": ["port", "service"], "none": [],
     ]
 
-    mutating func healthCheck(_ fields: DocumentReader.Fields) -> HealthCheck? {
-        let hints = [
-            "test": "use \"command\"", "disable": "use \"type\": \"none\"", "url": "use \"port\" and \"path\"",
-        ]
-        let schema = AppSchema.healthCheck
-        guard let inner = object("health_check", in: fields, of: "a health check", schema: schema, hints: hints) else {
-            return nil
-        }
-        let probe = probe(inner)
-        var check = HealthCheck(probe: probe ?? .none)
-        check.interval = reader.duration(inner, "interval", in: Self.healthTimes) ?? check.interval
-        check.timeout = reader.duration(inner, "timeout", in: Self.healthTimes) ?? check.timeout
-        check.startPeriod = reader.duration(inner, "start_period", in: .zero...Self.healthTimes.upperBound) ?? .zero
-        check.startInterval = reader.duration(inner, "start_interval", in: Self.healthTimes) ?? check.startInterval
-        let retries = reader.integer(inner, "retries", "a number of failures", in: 1...1000)
-        check.retries = retries.map { Int($0) } ?? check.retries
-        return probe == nil ? nil : check
-    }
-
     /// The probe. Without a type, the other fields decide: a command is exec, a path is http, a port alone is tcp.
-    private mutating func probe(_ fields: DocumentReader.Fields) -> HealthCheck.Probe? {
+    mutating func probe(_ fields: DocumentReader.Fields) -> HealthCheck.Probe? {
         let isHTTP = ["path", "headers", "status", "body"].contains { fields.node($0) != nil }
         let implied = fields.node("command") != nil ? "exec" : isHTTP ? "http" : "tcp"
         var type = implied
@@ -42,9 +23,7 @@ extension AppDecoder {
             report("type", of: fields, message)
             return nil
         }
-        let all = Self.probes.values.flatMap { $0 }
-        for field in AppSchema.healthCheck.names
-        where fields.node(field) != nil && all.contains(field) && !own.contains(field) {
+        for field in Set(Self.probes.values.joined()).subtracting(own).sorted() where fields.node(field) != nil {
             report(field, of: fields, "does not apply to a health check of type \"\(type)\"; remove it")
         }
         switch type {

@@ -1,68 +1,5 @@
-// The fields `job`, `pre_start` and `depends_on`.
+// The field `depends_on`, and the rules for jobs that involve other fields.
 extension AppDecoder {
-    static let jobTimeouts = Duration.seconds(1)...Duration.seconds(7 * 86_400)
-
-    mutating func job(_ fields: DocumentReader.Fields) -> JobPolicy? {
-        if fields.isNull("job") {
-            report("job", of: fields, "has no value; for a job that runs in each deploy, write {}")
-        }
-        let hints = ["cron": "use \"schedule\"", "triggers": "use \"schedule\" or \"manual\""]
-        guard let inner = object("job", in: fields, of: "a job", schema: AppSchema.job, hints: hints) else {
-            return nil
-        }
-        var job = JobPolicy()
-        if let text = reader.string(inner, "schedule") {
-            do { job.schedule = try CronSchedule(text) } catch { report("schedule", of: inner, error.description) }
-        }
-        job.timeZone = reader.string(inner, "timezone")
-        if let zone = job.timeZone, !TimeZoneRules.isValidName(zone) {
-            report("timezone", of: inner, "invalid time zone \(quoted(zone)): use a name such as \"Europe/Berlin\"")
-        } else if job.timeZone != nil, inner.node("schedule") == nil {
-            report("timezone", of: inner, "has no effect without a \"schedule\"")
-        }
-        job.isManual = reader.bool(inner, "manual") ?? false
-        if job.isManual, job.schedule != nil {
-            report(
-                "manual",
-                of: inner,
-                "cannot be combined with \"schedule\"; \(Remedy("jobs", "run")) can start a scheduled job too"
-            )
-        }
-        let retries = reader.integer(inner, "retries", "a number of retries", in: 0...UInt64(JobPolicy.maximumRetries))
-        job.retries = Int(retries ?? 0)
-        if job.followsAddresses, job.timeZone != nil { report("timezone", of: inner, "has no effect with @addresses") }
-        if job.followsAddresses, job.retries > 0 {
-            report("retries", of: inner, "remove it: a job with @addresses runs again until it succeeds")
-        }
-        job.timeout = reader.duration(inner, "timeout", in: Self.jobTimeouts) ?? job.timeout
-        return job
-    }
-
-    mutating func preStart(_ fields: DocumentReader.Fields) -> [PreStartStep] {
-        let hints = [
-            "environment": "use \"env\"", "working_dir": "use \"workdir\"",
-            "image": "steps run in the service's image; for another image, add a job and depend on it",
-            "per_replica": "steps run once per deploy", "privileged": "steps have the privileges of their service",
-        ]
-        let places = reader.list(fields, "pre_start", of: "steps")
-        guard places.count <= PreStartStep.maximumCount else {
-            report("pre_start", of: fields, "has \(places.count) steps; the limit is \(PreStartStep.maximumCount)")
-            return []
-        }
-        return places.compactMap { place in
-            guard let inner = object(place, of: "a step", schema: AppSchema.step, hints: hints) else { return nil }
-            var step = PreStartStep(command: limitedStrings(inner, "command").map(\.text))
-            if step.command.first ?? "" == "" {
-                report("command", of: inner, "must be a command, such as [\"./manage.py\", \"migrate\"]")
-            }
-            step.user = user(inner)
-            step.workdir = workdir(inner)
-            step.env = environment(inner)
-            step.timeout = reader.duration(inner, "timeout", in: Self.jobTimeouts) ?? step.timeout
-            return step
-        }
-    }
-
     /// A list of service names, or an object with a condition for each.
     mutating func dependencies(_ fields: DocumentReader.Fields) -> [String: DependencyCondition] {
         guard let node = fields.node("depends_on"), case .object(let members) = node.value else {
@@ -121,7 +58,6 @@ extension AppDecoder {
         let offset = service.node.objectMembers?.first { $0.name == "depends_on" }?.offset ?? service.node.offset
         reader.report(service.path + ".depends_on", at: offset, message)
     }
-
 }
 
 extension App {
@@ -160,27 +96,5 @@ extension App {
             next = edges[name]?.first { edges[$0] != nil }
         }
         return nil
-    }
-}
-
-extension AppFile {
-    static func node(of job: JobPolicy) -> JSONNode {
-        var members = ObjectBuilder()
-        if let schedule = job.schedule { members.add("schedule", .string(schedule.description)) }
-        if let zone = job.timeZone { members.add("timezone", .string(zone)) }
-        if job.isManual { members.add("manual", .bool(true)) }
-        if job.retries != 0 { members.add("retries", .number("\(job.retries)")) }
-        if job.timeout != JobPolicy.defaultTimeout { members.add("timeout", duration: job.timeout) }
-        return members.node
-    }
-
-    static func node(of step: PreStartStep) -> JSONNode {
-        var members = ObjectBuilder()
-        members.add("command", strings: step.command)
-        if let user = step.user { members.add("user", .string(user)) }
-        if let workdir = step.workdir { members.add("workdir", .string(workdir)) }
-        members.add("env", strings: step.env)
-        if step.timeout != JobPolicy.defaultTimeout { members.add("timeout", duration: step.timeout) }
-        return members.node
     }
 }

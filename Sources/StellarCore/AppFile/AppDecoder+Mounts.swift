@@ -1,55 +1,22 @@
 extension AppDecoder {
     mutating func mounts(_ fields: DocumentReader.Fields) -> [Mount] {
         let places = limitedList(fields, "mounts", of: "mounts")
+        // The path in the document of the first mount at each destination.
         var taken: [String: String] = [:]
-        return places.compactMap { mount($0, &taken) }
-    }
-
-    /// - Parameter taken: the destinations of earlier mounts, each with the path of its mount in the document.
-    private mutating func mount(_ place: DocumentReader.Place, _ taken: inout [String: String]) -> Mount? {
-        let hints = ["target": "use \"destination\"", "read_only": "use \"options\": [\"ro\"]"]
-        guard let fields = object(place, of: "a mount", schema: AppSchema.mount, hints: hints) else { return nil }
-        let type = type(fields)
-        let source = source(fields, type: type)
-        let destination = destination(fields)
-        if let destination {
-            let key = PathRule.normal(destination)
-            if let first = taken[key] {
-                let message = "\(quoted(destination)) is already the destination of \(first); use another path"
-                report("destination", of: fields, message)
-            } else {
-                taken[key] = place.path
+        return places.compactMap { place in
+            Mount.table.decode(place, with: &self) { decoder, mount, fields in
+                guard !mount.destination.isEmpty else { return }
+                let key: String = PathRule.normal(mount.destination)
+                guard let first = taken[key] else { return taken[key] = place.path }
+                let message: String =
+                    "\(quoted(mount.destination)) is already the destination of \(first); use another path"
+                decoder.report("destination", of: fields, message)
             }
-        }
-        let options = options(fields, isBind: type == "bind")
-        let creates = reader.bool(fields, "create") ?? false
-        if creates, let type, type != "bind" {
-            report("create", of: fields, "applies only to bind mounts, not to \(type)")
-        }
-        guard let type, let source, let destination else { return nil }
-        let mount = Mount(
-            type: type,
-            source: source,
-            destination: destination,
-            options: options,
-            createsSource: creates
-        )
-        if type == Mount.contentType { checkContent(mount, fields) }
-        return mount
-    }
-
-    private mutating func checkContent(_ mount: Mount, _ fields: DocumentReader.Fields) {
-        if mount.contentPath == nil, mount.contentImage == nil {
-            let message = "must be a path in the project, such as \"./site\", or a pushed image with its digest"
-            report("source", of: fields, message)
-        }
-        if !mount.options.isEmpty {
-            report("options", of: fields, "does not apply to content mounts, which are always read-only")
         }
     }
 
     /// Decodes the mount type, which defaults to `bind`.
-    private mutating func type(_ fields: DocumentReader.Fields) -> String? {
+    mutating func mountType(_ fields: DocumentReader.Fields) -> String? {
         guard let text = stringOrEmpty(fields, "type") else { return nil }
         if text.isEmpty { return "bind" }
         guard Mount.knownTypes.contains(text) else {
@@ -60,7 +27,7 @@ extension AppDecoder {
         return text
     }
 
-    private mutating func source(_ fields: DocumentReader.Fields, type: String?) -> String? {
+    mutating func mountSource(_ fields: DocumentReader.Fields, type: String) -> String? {
         guard let text = stringOrEmpty(fields, "source") else { return nil }
         guard type == "bind" else { return text.isEmpty ? type : text }
         if text.isEmpty {
@@ -103,7 +70,7 @@ extension AppDecoder {
 
     /// Decodes mount(8) options, one per string. Reports contradictory options and unknown bind mount options. The
     /// kernel validates the options of other file systems.
-    private mutating func options(_ fields: DocumentReader.Fields, isBind: Bool) -> [String] {
+    mutating func mountOptions(_ fields: DocumentReader.Fields, isBind: Bool) -> [String] {
         let opposites = ["ro": "rw", "rw": "ro", "noexec": "exec", "nosuid": "suid", "nodev": "dev"]
         var options: [String] = []
         for (given, place) in limitedStrings(fields, "options") {

@@ -2,7 +2,9 @@ extension AppDecoder {
     /// Decodes entries such as `"8080:80"` or `{"port": "8080:80", "mode": "host"}`.
     mutating func ports(_ fields: DocumentReader.Fields) -> [PublishedPort] {
         let places = limitedList(fields, "ports", of: "strings such as \"8080:80\"")
-        return places.filter { $0.node.unpublishedPorts == nil }.compactMap { publishedPort($0) }
+        return places.filter { $0.node.unpublishedPorts == nil }.compactMap {
+            PublishedPort.table.decode($0, with: &self)
+        }
     }
 
     /// Adds an endpoint for each entry of `ports` that has no host port, unless that port already has an endpoint.
@@ -17,35 +19,6 @@ extension AppDecoder {
                 }
                 endpoints.append(Endpoint(service: "\(kind.rawValue)-\(port)", protocol: kind, port: port))
             }
-        }
-    }
-
-    private mutating func publishedPort(_ place: DocumentReader.Place) -> PublishedPort? {
-        guard case .object = place.node.value else {
-            guard let text = reader.string(place.node, place.path) else { return nil }
-            return parsedPort(text, place.path, at: place.node.offset)
-        }
-        guard let fields = object(place, of: "a port", schema: AppSchema.port) else { return nil }
-        guard fields.node("port") != nil else {
-            report("port", of: fields, "is missing; set a port mapping such as \"8080:80\"")
-            return nil
-        }
-        guard let text = reader.string(fields, "port") else { return nil }
-        var published = parsedPort(text, fields.path("port"), at: fields.offset("port"))
-        guard let word = reader.string(fields, "mode"), !word.isEmpty else { return published }
-        published?.mode = PublishedPort.Mode(rawValue: word.lowercased())
-        if PublishedPort.Mode(rawValue: word.lowercased()) == nil {
-            report("mode", of: fields, "invalid port mode \(quoted(word)): use \"host\" or \"mesh\"")
-        }
-        return published
-    }
-
-    private mutating func parsedPort(_ text: String, _ path: String, at offset: Int) -> PublishedPort? {
-        do {
-            return try PublishedPort.parse(text)
-        } catch {
-            reader.report(path, at: offset, error.description)
-            return nil
         }
     }
 

@@ -1,38 +1,4 @@
 extension AppDecoder {
-
-    mutating func process(_ fields: DocumentReader.Fields) -> Service.Process {
-        var process = Service.Process()
-        guard let inner = object("process", in: fields, of: "a process", schema: AppSchema.process) else {
-            return process
-        }
-        process.uid = ownerID(inner, "uid", "a user id")
-        process.gid = ownerID(inner, "gid", "a group id")
-        process.user = user(inner)
-        if case .string(let text)? = inner.node("user")?.value, !text.isEmpty,
-            let other = ["uid", "gid"].first(where: { inner.node($0) != nil })
-        {
-            report("user", of: inner, "\"user\" cannot be combined with \"\(other)\"; remove one of them")
-        }
-        process.args = limitedStrings(inner, "args").map(\.text)
-        if process.args.first == "" {
-            reader.report(inner.path("args") + "[0]", at: inner.offset("args"), "is empty; set the command to run")
-        }
-        process.entrypoint = limitedStrings(inner, "entrypoint").map(\.text)
-        process.command = limitedStrings(inner, "command").map(\.text)
-        if !process.args.isEmpty, let other = ["entrypoint", "command"].first(where: { inner.node($0) != nil }) {
-            let message =
-                "cannot be combined with \"\(other)\", because \"args\" replaces both the entrypoint and the command"
-            report("args", of: inner, message)
-        }
-        if process.entrypoint.first == "" {
-            let message = "is empty; set the command to run"
-            reader.report(inner.path("entrypoint") + "[0]", at: inner.offset("entrypoint"), message)
-        }
-        process.env = environment(inner)
-        process.workdir = workdir(inner)
-        return process
-    }
-
     mutating func workdir(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "workdir"), !text.isEmpty else { return nil }
         guard let problem = PathRule.problem(with: text) else { return text }
@@ -74,20 +40,7 @@ extension AppDecoder {
         return entries
     }
 
-    mutating func capabilities(_ fields: DocumentReader.Fields) -> Capabilities {
-        var capabilities = Capabilities()
-        guard let inner = object("capabilities", in: fields, of: "capabilities", schema: AppSchema.capabilities) else {
-            return capabilities
-        }
-        capabilities.add = names(inner, "add")
-        capabilities.drop = names(inner, "drop")
-        for name in capabilities.add where name != Capabilities.all && capabilities.drop.contains(name) {
-            report("add", of: inner, "\(name) is both added and dropped; keep one")
-        }
-        return capabilities
-    }
-
-    private mutating func names(_ fields: DocumentReader.Fields, _ field: String) -> [String] {
+    mutating func capabilityNames(_ fields: DocumentReader.Fields, _ field: String) -> [String] {
         var names: [String] = []
         for (text, place) in limitedStrings(fields, field) {
             guard let name = Capabilities.canonicalName(text) else {

@@ -33,39 +33,12 @@ extension AppDecoder {
         let places = limitedList(fields, "secrets", of: "secrets")
         var taken = Set((service.mounts.map(\.destination) + service.volumes.map(\.destination)).map(PathRule.normal))
         return places.compactMap { place in
-            guard let file = secretFile(place) else { return nil }
+            guard let file = SecretFile.table.decode(place, with: &self) else { return nil }
             if !taken.insert(PathRule.normal(file.destination)).inserted {
                 report(place, "something else is already mounted at \(quoted(file.destination)); use another path")
             }
             return file
         }
-    }
-
-    private mutating func secretFile(_ place: DocumentReader.Place) -> SecretFile? {
-        if case .string(let name) = place.node.value {
-            return check(secretName: name, place.path, at: place.node.offset) ? SecretFile(name: name) : nil
-        }
-        let hints = ["source": "use \"name\"", "target": "use \"destination\""]
-        guard let fields = object(place, of: "a secret", schema: AppSchema.secretFile, hints: hints) else { return nil }
-        let name = reader.string(fields, "name") ?? ""
-        guard check(secretName: name, fields.path("name"), at: fields.offset("name")) else { return nil }
-        var file = SecretFile(name: name)
-        if let path = reader.string(fields, "destination") {
-            file.destination = path
-            if let problem = PathRule.problem(with: path) ?? (path.pathParts.isEmpty ? "must name a file" : nil) {
-                report("destination", of: fields, problem)
-            }
-        }
-        if let text = reader.string(fields, "mode") {
-            if let mode = UInt32(text, radix: 8), mode <= 0o777 {
-                file.mode = mode
-            } else {
-                report("mode", of: fields, "invalid mode \(quoted(text)): use an octal file mode such as \"0400\"")
-            }
-        }
-        file.uid = ownerID(fields, "uid", "a user id")
-        file.gid = ownerID(fields, "gid", "a group id") ?? 0
-        return file
     }
 
     mutating func secretVersions(_ fields: DocumentReader.Fields) -> [String: String] {
@@ -102,7 +75,7 @@ extension AppDecoder {
         }
     }
 
-    private mutating func check(secretName name: String, _ path: String, at offset: Int) -> Bool {
+    mutating func check(secretName name: String, _ path: String, at offset: Int) -> Bool {
         guard let problem = Secret.problem(withName: name) else { return true }
         reader.report(path, at: offset, problem)
         return false
@@ -121,18 +94,6 @@ extension AppFile {
             }
             members.add(name, object: inner.node)
         }
-        return members.node
-    }
-
-    static func node(of file: SecretFile) -> JSONNode {
-        let plain = SecretFile(name: file.name)
-        guard file != plain else { return JSONNode(.string(file.name)) }
-        var members = ObjectBuilder()
-        members.add("name", .string(file.name))
-        if file.destination != plain.destination { members.add("destination", .string(file.destination)) }
-        if file.mode != plain.mode { members.add("mode", .string("0" + String(file.mode, radix: 8))) }
-        if let uid = file.uid { members.add("uid", .number("\(uid)")) }
-        if file.gid != 0 { members.add("gid", .number("\(file.gid)")) }
         return members.node
     }
 }

@@ -57,8 +57,8 @@ extension AppDecoder {
         guard let fields = reader.object(node, path, of: "a service", known: known, hints: Self.serviceHints) else {
             return nil
         }
-        var service = Service(name: "", image: "")
-        for field in ServiceField.all { field.decode(&self, fields, &service) }
+        var service: Service = .blank
+        for field in ServiceField.all { _ = field.row.decode(&self, fields, &service) }
         checkTogether(service, fields, app: app)
         return service
     }
@@ -162,7 +162,7 @@ extension AppDecoder {
         return check(nodeID: text, fields.path("node"), fields.offset("node")) ? text : nil
     }
 
-    private mutating func check(nodeID text: String, _ path: String, _ offset: Int) -> Bool {
+    mutating func check(nodeID text: String, _ path: String, _ offset: Int) -> Bool {
         let bad =
             text.isEmpty || text.utf8.count > 253
             || text.unicodeScalars.contains { $0.properties.isWhitespace || $0.value < 0x20 }
@@ -186,7 +186,7 @@ extension AppDecoder {
         // A separate decoder, because the row of placement_preference reports the errors in that object.
         var silent = AppDecoder()
         let preference = fields.node("placement_preference").flatMap {
-            silent.reader.object($0, "", of: "", known: AppSchema.placementPreference.names)
+            silent.reader.object($0, "", of: "", known: PlacementPreference.table.names)
         }
         let count = preference.flatMap { silent.replicas($0) }
         guard !service.isGlobal else { return nil }
@@ -195,64 +195,8 @@ extension AppDecoder {
     }
 
     /// The number of replicas.
-    private mutating func replicas(_ fields: DocumentReader.Fields) -> Int? {
+    mutating func replicas(_ fields: DocumentReader.Fields) -> Int? {
         let range = 0...UInt64(AppFile.maximumReplicas)
         return reader.integer(fields, "replicas", "a number of replicas", in: range).map { Int($0) }
-    }
-
-    mutating func placementPreference(_ fields: DocumentReader.Fields) -> PlacementPreference? {
-        let field = "placement_preference"
-        guard let inner = object(field, in: fields, of: field, schema: AppSchema.placementPreference) else {
-            return nil
-        }
-        var preference = PlacementPreference()
-        for (text, place) in limitedStrings(inner, "node_ids") {
-            guard check(nodeID: text, place.path, place.node.offset) else { continue }
-            if preference.nodeIDs.contains(text) {
-                report(place, "\(quoted(text)) is given twice; keep one")
-            } else {
-                preference.nodeIDs.append(text)
-            }
-        }
-        for (key, value, place) in reader.stringMap(inner, "labels") {
-            if key.isEmpty {
-                report(place, "the label key is empty")
-            } else if check(labelKey: key, value: value, place, reserved: false) {
-                preference.labels[key] = value
-            }
-        }
-        preference.spread = spread(inner)
-        let most = 1...UInt64(AppFile.maximumReplicas)
-        preference.maxReplicasPerNode =
-            reader.integer(inner, "max_replicas_per_node", "a number of replicas", in: most).map { Int($0) }
-        // Only validated here: the row of replicas uses the value.
-        _ = replicas(inner)
-        return preference.isEmpty ? nil : preference
-    }
-
-    /// Decodes the label keys in `spread`, which is a list or a single string.
-    private mutating func spread(_ fields: DocumentReader.Fields) -> [String] {
-        let field = "spread"
-        var keys: [(text: String, path: String, offset: Int)] = []
-        if case .string(let text)? = fields.node(field)?.value {
-            keys = [(text, fields.path(field), fields.offset(field))]
-        } else {
-            keys = limitedStrings(fields, field).map { ($0.text, $0.place.path, $0.place.node.offset) }
-        }
-        var found: [String] = []
-        for (text, path, offset) in keys {
-            if text.isEmpty || text.contains("=") {
-                reader.report(
-                    path,
-                    at: offset,
-                    "invalid label key \(quoted(text)): use the key of a node label, such as \"zone\""
-                )
-            } else if found.contains(text) {
-                reader.report(path, at: offset, "\(quoted(text)) is given twice; keep one")
-            } else {
-                found.append(text)
-            }
-        }
-        return found
     }
 }

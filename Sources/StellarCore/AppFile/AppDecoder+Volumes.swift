@@ -9,7 +9,7 @@ extension AppDecoder {
         var taken = Set(mounts.map { PathRule.normal($0.destination) })
         var volumes: [Volume] = []
         for place in places {
-            guard let volume = volume(place) else { continue }
+            guard let volume = Volume.table.decode(place, with: &self) else { continue }
             if !taken.insert(PathRule.normal(volume.destination)).inserted {
                 let message =
                     "\(quoted(volume.destination)) is already used by a mount or volume; give each its own destination"
@@ -23,55 +23,8 @@ extension AppDecoder {
         return volumes
     }
 
-    private mutating func volume(_ place: DocumentReader.Place) -> Volume? {
-        if case .string(let text) = place.node.value { return volume(text, place) }
-        let hints = ["target": "use \"destination\""]
-        guard let fields = object(place, of: "a volume", schema: AppSchema.volume, hints: hints) else { return nil }
-        let scope: Volume.Scope? = choice(fields, "scope", "a scope")
-        var name: String?
-        // A deployed app also lists the volumes of its images, and can be deployed again as it is.
-        if case .string(let text)? = fields.node("name")?.value, Volume.isImageName(text), scope == .replica {
-            name = text
-        } else {
-            name = requiredName(fields, "name", of: "the volume")
-        }
-        let destination = destination(fields)
-        guard let name, let destination else { return nil }
-        var volume = Volume(name: name, destination: destination, scope: scope)
-        volume.readOnly = reader.bool(fields, "read_only") ?? false
-        volume.isExternal = reader.bool(fields, "external") ?? false
-        volume.copiesImage = reader.bool(fields, "nocopy") != true
-        readSource(fields, into: &volume)
-        guard let subpath = reader.string(fields, "subpath"), !subpath.isEmpty else { return volume }
-        volume.subpath = subpath.pathParts.joined(separator: "/")
-        if subpath.isAbsolutePath || PathRule.problem(with: "/" + subpath) != nil {
-            let message =
-                "invalid subpath \(quoted(subpath)): use a relative path inside the volume, such as \"mysql/data\""
-            report("subpath", of: fields, message)
-        }
-        return volume
-    }
-
-    private mutating func readSource(_ fields: DocumentReader.Fields, into volume: inout Volume) {
-        volume.source = reader.string(fields, "source") ?? ""
-        volume.seed = reader.string(fields, "seed") ?? ""
-        if !volume.seed.isEmpty, volume.source.isEmpty || !volume.seed.isSHA256Digest {
-            report("seed", of: fields, "is invalid; remove it, and \(Remedy("deploy")) sets it")
-        }
-        guard !volume.source.isEmpty else { return }
-        let problem: String
-        if !volume.source.hasPrefix(".") || volume.source.utf8.contains(0) || volume.source.utf8.count > 4095 {
-            problem = "must be a path in the project, such as \"./config\"; for a host directory, use \"mounts\""
-        } else if volume.scope == .replica {
-            problem = "needs \"scope\": \"app\"; to give each replica a copy, use \"files\""
-        } else {
-            return
-        }
-        report("source", of: fields, problem)
-    }
-
     /// The short form of compose files: `NAME:DESTINATION`, or with `:ro` at the end.
-    private mutating func volume(_ text: String, _ place: DocumentReader.Place) -> Volume? {
+    mutating func volume(short text: String, at place: DocumentReader.Place) -> Volume? {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
         let problem: String?
         if text.hasPrefix("/") || text.hasPrefix(".") || text.hasPrefix("~") {
@@ -90,18 +43,6 @@ extension AppDecoder {
         }
         report(place, problem)
         return nil
-    }
-
-    mutating func standby(_ fields: DocumentReader.Fields) -> StandbyPolicy? {
-        guard let inner = object("standby", in: fields, of: "a standby policy", schema: AppSchema.standby) else {
-            return nil
-        }
-        var policy = StandbyPolicy()
-        let copies = reader.integer(inner, "copies", "a number of copies", in: 1...UInt64(StandbyPolicy.maximumCopies))
-        policy.copies = copies.map { Int($0) } ?? policy.copies
-        policy.every = reader.duration(inner, "every", in: Self.standbyIntervals) ?? policy.every
-        policy.startAloneAfter = reader.duration(inner, "start_alone_after", in: Self.standbyIntervals)
-        return policy
     }
 
     /// Checks that the replicas of one service share a volume only on purpose: two database servers would corrupt it.

@@ -13,24 +13,35 @@ extension AppDecoder {
     /// These decide where a request goes and where it ends.
     private static let transportHeaders = ["host", "connection", "content-length", "transfer-encoding", "upgrade"]
 
-    mutating func redirect(_ fields: DocumentReader.Fields, from host: String?) -> String? {
+    mutating func redirect(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "redirect") else { return nil }
-        let origin = text.hasSuffix("/") ? String(text.dropLast()) : text
-        let scheme = ["https://", "http://"].first { origin.hasPrefix($0) } ?? ""
-        let address = origin.dropFirst(scheme.count)
-        let name = String(address.prefix { $0 != ":" })
-        let port = address.dropFirst(name.count)
-        let isPortValid = port.isEmpty || UInt16(port.dropFirst()).map { $0 > 0 && port == ":\($0)" } == true
-        let message: String
-        if scheme.isEmpty || !Name.isHostName(name) || !isPortValid {
-            message = "invalid redirect \(quoted(text)): use a URL without a path, such as \"https://example.com\""
-        } else if name.lowercased() == host?.lowercased(), ["", ":80", ":443"].contains(port) {
-            message = "redirects \(name) to itself; use another host name, or \"tls\": true to redirect to HTTPS"
-        } else {
-            return origin
-        }
+        let origin: String = text.hasSuffix("/") ? String(text.dropLast()) : text
+        if Self.address(ofOrigin: origin) != nil { return origin }
+        let message: String =
+            "invalid redirect \(quoted(text)): use a URL without a path, such as \"https://example.com\""
         report("redirect", of: fields, message)
         return nil
+    }
+
+    /// Checks that a redirect does not lead back to the endpoint's own host.
+    mutating func check(redirect origin: String, from host: String?, _ fields: DocumentReader.Fields) -> Bool {
+        guard let (name, port) = Self.address(ofOrigin: origin), name.lowercased() == host?.lowercased(),
+            ["", ":80", ":443"].contains(port)
+        else { return true }
+        let message: String =
+            "redirects \(name) to itself; use another host name, or \"tls\": true to redirect to HTTPS"
+        report("redirect", of: fields, message)
+        return false
+    }
+
+    /// Splits a URL without a path; nil if it is invalid. The port includes its colon, or is empty.
+    private static func address(ofOrigin origin: String) -> (name: String, port: Substring)? {
+        guard let scheme = ["https://", "http://"].first(where: origin.hasPrefix) else { return nil }
+        let address: Substring = origin.dropFirst(scheme.count)
+        let name: String = String(address.prefix { $0 != ":" })
+        let port: Substring = address.dropFirst(name.count)
+        let isPortValid: Bool = port.isEmpty || UInt16(port.dropFirst()).map { $0 > 0 && port == ":\($0)" } == true
+        return Name.isHostName(name) && isPortValid ? (name, port) : nil
     }
 
     mutating func maintenancePage(_ fields: DocumentReader.Fields) -> String? {
@@ -43,13 +54,8 @@ extension AppDecoder {
         return nil
     }
 
-    mutating func forwardAuth(_ fields: DocumentReader.Fields) -> Endpoint.HTTP.ForwardAuth? {
-        guard let gate = object("forward_auth", in: fields, of: "a login gate", schema: AppSchema.forwardAuth) else {
-            return nil
-        }
-        let service = requiredName(gate, "service", of: "the login service")
-        let port = endpointPort(gate)
-        // There is no default, because most services answer `/` with 200, which would admit everyone.
+    /// There is no default, because most services answer `/` with 200, which would admit everyone.
+    mutating func gatePath(_ gate: DocumentReader.Fields) -> String {
         let path = reader.string(gate, "path") ?? ""
         if !path.hasPrefix("/") || path.utf8.count > Self.maximumGatePathBytes
             || !Name.isWord(path, marks: "/-._~?&=%:,@+")
@@ -57,12 +63,10 @@ extension AppDecoder {
             let message = "must be the URL-encoded path at which the service checks a login, such as \"/verify\""
             report("path", of: gate, message)
         }
-        let headers = copiedHeaders(gate)
-        guard let service, let port else { return nil }
-        return .init(service: service, port: port, path: path, copiedHeaders: headers)
+        return path
     }
 
-    private mutating func copiedHeaders(_ fields: DocumentReader.Fields) -> [String] {
+    mutating func copiedHeaders(_ fields: DocumentReader.Fields) -> [String] {
         let field = "copy_headers"
         let names = reader.strings(fields, field, of: "header names").map(\.text)
         let invalid = names.first {

@@ -1,6 +1,7 @@
 /// Decodes and validates an app file. Each method decodes one kind of value and reports its errors to ``reader``.
 ///
-/// This file decodes the app itself. Extensions decode services, endpoints and the other parts.
+/// This file decodes the app itself. Services and their nested objects are decoded by their field tables, whose rows call
+/// the extensions.
 struct AppDecoder {
     var reader = DocumentReader()
     /// The names of the replicated services that do not state a number of replicas.
@@ -80,12 +81,9 @@ struct AppDecoder {
         _ field: String,
         in fields: DocumentReader.Fields,
         of what: String,
-        schema: JSONSchema,
-        hints: [String: String] = [:]
+        schema: JSONSchema
     ) -> DocumentReader.Fields? {
-        fields.node(field).flatMap {
-            reader.object($0, fields.path(field), of: what, known: schema.names, hints: hints)
-        }
+        fields.node(field).flatMap { reader.object($0, fields.path(field), of: what, known: schema.names) }
     }
 
     /// Returns the elements of a list of at most ``AppFile/maximumListLength`` entries.
@@ -96,11 +94,6 @@ struct AppDecoder {
     ) -> [DocumentReader.Place] {
         let places = reader.list(fields, field, of: what)
         return withinLimit(places, fields, field) ? places : []
-    }
-
-    /// Decodes a user or group ID. The largest number is not one, because it means "no change" in setresuid(2).
-    mutating func ownerID(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> UInt32? {
-        reader.integer(fields, field, what, in: 0...UInt64(UInt32.max) - 1).map { UInt32($0) }
     }
 
     /// Decodes a string. A missing one is empty, and only an invalid one is nil.

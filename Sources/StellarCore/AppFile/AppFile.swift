@@ -24,23 +24,25 @@ public enum AppFile {
     ///
     /// This also accepts the output of `sctl apps inspect --format json --show-values`, whose `definition` field is an app file.
     ///
-    /// - Parameter bytes: UTF-8 JSON (RFC 8259) of at most ``maximumSize`` bytes.
+    /// - Parameter bytes: JSON (RFC 8259) of at most ``maximumSize`` bytes, in UTF-8, or in UTF-16 with a byte order mark.
     /// - Returns: The app, with defaults filled in and image references fully qualified.
     /// - Throws: ``AppFileErrors`` with all errors in file order, each with its path, line and column. A JSON syntax
     ///   error is reported as a single error with an empty path.
     public static func parse(_ bytes: some Sequence<UInt8>) throws(AppFileErrors) -> App {
         let knownSize = bytes.underestimatedCount
-        let bytes = Array(bytes.prefix(maximumSize + 1))
-        guard bytes.count <= maximumSize else {
-            let message = "the document has at least \(max(knownSize, bytes.count)) bytes; the limit is \(maximumSize)"
+        let saved: [UInt8] = Array(bytes.prefix(maximumSize + 1))
+        guard saved.count <= maximumSize else {
+            let message = "the document has at least \(max(knownSize, saved.count)) bytes; the limit is \(maximumSize)"
             throw AppFileErrors(JSONSyntaxError(message: message, offset: 0), in: [])
         }
+        let text: TextFile = TextFile(saved)
+        let bytes: [UInt8] = text.bytes
         let parsed: JSONNode
         do {
-            parsed = try JSONReader.read(bytes, maximumSize: maximumSize)
+            parsed = try JSONReader.read(text.validated(), maximumSize: maximumSize)
         } catch {
             var error = error
-            if let first = bytes.first(where: { !"\u{FEFF} \t\r\n".utf8.contains($0) }), !"{[".utf8.contains(first) {
+            if let first = bytes.first(where: { !" \t\n".utf8.contains($0) }), !"{[".utf8.contains(first) {
                 error.message +=
                     ". To load YAML, use ComposeProject(file:) or ComposeProject(contents:) from StellarCompose"
             }

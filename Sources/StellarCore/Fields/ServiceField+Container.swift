@@ -14,9 +14,9 @@ extension ServiceField {
             "capabilities",
             \.capabilities,
             summary: "Linux capabilities to add or drop.",
-            format: .value(AppSchema.capabilities, encode: AppFile.node) { $0.capabilities($1.fields) },
+            format: .object(Capabilities.table),
             change: .recreatesContainer,
-            role: .adminIf { capabilities, _ in capabilities.add.isEmpty ? [] : ["added capabilities"] },
+            role: .deploy,
             visibility: .visible
         ),
         ServiceField(
@@ -33,8 +33,8 @@ extension ServiceField {
             "drain_timeout",
             \.drainTimeout,
             summary: "How long proxied requests and WebSockets may take to finish before the stop signal, up to "
-                + "\(AppSchema.text(Service.maximumDrainTimeout)). Stellar cannot track connections by DNS name or "
-                + "published port, so those get 250 ms and then `stop_grace_period`. Default: 10s, or 2s for the last "
+                + "\(AppSchema.text(Service.maximumDrainTimeout)). Open connections by DNS name or to a "
+                + "published port get up to 250 ms and then `stop_grace_period`. Default: 10s, or 2s for the last "
                 + "replica, because new requests are waiting for its successor.",
             format: .optional(.duration(upTo: Service.maximumDrainTimeout)),
             change: .keepsContainer,
@@ -74,11 +74,7 @@ extension ServiceField {
             \.extraHosts,
             summary: "Additional `/etc/hosts` entries, as `NAME=ADDRESS`. The address `host-gateway` is the node that "
                 + "runs the replica.",
-            format: FieldFormat(
-                schema: .strings,
-                decode: { $0.extraHosts($1.fields) },
-                encode: { .strings($0.map { "\($0.name)=\($0.address)" }) }
-            ),
+            format: .hosts,
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -87,7 +83,7 @@ extension ServiceField {
             "ulimits",
             \.ulimits,
             summary: "The process's resource limits; see getrlimit(2).",
-            format: .value(AppSchema.ulimits, encode: AppFile.node) { $0.ulimits($1.fields) },
+            format: .ulimits,
             change: .recreatesContainer,
             role: .adminIf { limits, _ in limits.flatMap(\.privileges) },
             visibility: .visible
@@ -97,7 +93,7 @@ extension ServiceField {
             \.sysctls,
             summary: "Kernel parameters: `net.*`, `kernel.shm*`, `kernel.msg*`, `kernel.sem` and `fs.mqueue.*`. "
                 + "`proxy_arp`, `proxy_ndp` and `nonlocal_bind` settings need the `admin` role.",
-            format: FieldFormat(schema: .stringMap, decode: { $0.sysctls($1.fields) }, encode: { .map($0) }),
+            format: .map { $0.sysctls($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { sysctls, _ in Service.privileges(ofSysctls: sysctls) },
             visibility: .visible
@@ -106,9 +102,7 @@ extension ServiceField {
             "shm_size",
             \.sharedMemory,
             summary: "The size of `/dev/shm`, in bytes or with a unit. Default: `64MiB`.",
-            format: .optional(
-                FieldFormat(schema: .size, decode: { $0.bytes($1.fields, $1.name) }, encode: { .number("\($0)") })
-            ),
+            format: .optional(.size),
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -117,7 +111,7 @@ extension ServiceField {
             "logging",
             \.logging,
             summary: "How much of a replica's output is kept.",
-            format: .value(AppSchema.logging, encode: AppFile.node) { $0.logging($1.fields) },
+            format: .object(LogLimits.table),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -163,16 +157,16 @@ extension ServiceField {
             "pre_start",
             \.preStart,
             summary: "Commands that must succeed before a new version starts, such as a migration.",
-            format: .list(of: AppSchema.step, encode: AppFile.node) { $0.preStart($1.fields) },
+            format: .list(of: PreStartStep.table) { $0.preStart($1.fields) },
             change: .keepsContainer,
             role: .deploy,
-            visibility: .only { $0.map(\.visibleParts) }
+            visibility: .visible
         ),
         ServiceField(
             "job",
             \.job,
             summary: "Makes the service a job, which runs to completion: in a deploy, on a schedule or on request.",
-            format: .optional(.value(AppSchema.job, encode: AppFile.node) { $0.job($1.fields) }),
+            format: .optional(.object(JobPolicy.table).decoding { $0.job($1) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -181,9 +175,9 @@ extension ServiceField {
             "files",
             \.files,
             summary: "Files and small directories that are deployed with the app.",
-            format: .list(of: .anyOf(.string, AppSchema.file), encode: \.node) { $0.files($1.fields, of: $1.service) },
+            format: .list(of: ServiceFile.table) { $0.files($1.fields, of: $1.owner) },
             change: .recreatesContainer,
-            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            role: .deploy,
             // The hash is secret too, because it would confirm a guess of a password in the file.
             visibility: .secret
         ),
@@ -260,18 +254,16 @@ extension ServiceField {
             "secrets",
             \.secrets,
             summary: "The secrets that the containers get as files, by default in `/run/secrets`.",
-            format: .list(of: .anyOf(.string, AppSchema.secretFile), encode: AppFile.node) {
-                $0.secretFiles($1.fields, of: $1.service)
-            },
+            format: .list(of: SecretFile.table) { $0.secretFiles($1.fields, of: $1.owner) },
             change: .recreatesContainer,
-            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            role: .deploy,
             visibility: .visible
         ),
         ServiceField(
             "secret_versions",
             \.secretVersions,
             summary: "The versions of the service's secrets. Stellar sets this field, and ignores it in a deploy.",
-            format: FieldFormat(schema: .stringMap, decode: { $0.secretVersions($1.fields) }, encode: { .map($0) }),
+            format: .map { $0.secretVersions($1.fields) },
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -280,7 +272,7 @@ extension ServiceField {
             "build",
             \.build,
             summary: "How `sctl deploy` builds the image.",
-            format: .optional(.value(.anyOf(.string, AppSchema.build), encode: AppFile.node) { $0.build($1.fields) }),
+            format: .optional(.object(ImageBuild.table)),
             change: .keepsContainer,
             role: .deploy,
             visibility: .secret

@@ -1,4 +1,4 @@
-// The rules of the field table for values that are only partly privileged or partly secret.
+// The rules of the field table for values that are only partly privileged, and the forms of an app that are shown.
 
 // MARK: Privileges
 
@@ -112,100 +112,11 @@ extension ProcessLimit {
     }
 }
 
-// MARK: Secrets
-
-extension Service.Process {
-    /// The environment is secret, and so are passwords in URLs.
-    var visibleParts: Self {
-        var process = Self(uid: uid, gid: gid, user: user, args: args.map(\.maskingURLPasswords), workdir: workdir)
-        process.entrypoint = entrypoint.map(\.maskingURLPasswords)
-        process.command = command.map(\.maskingURLPasswords)
-        return process
-    }
-}
-
-extension PreStartStep {
-    /// The environment is secret, and so are passwords in URLs.
-    var visibleParts: Self {
-        var step = Self(command: command.map(\.maskingURLPasswords))
-        step.user = user
-        step.workdir = workdir
-        step.timeout = timeout
-        return step
-    }
-}
-
-extension Endpoint {
-    /// Passwords, login gates, headers and directives are secret.
-    var visibleParts: Self {
-        var endpoint = Self(service: service, protocol: `protocol`, host: host, port: port)
-        guard let http else { return endpoint }
-        var visible = HTTP(
-            tls: http.tls,
-            timeouts: http.timeouts,
-            proxyTryDuration: http.proxyTryDuration,
-            proxyFailTimeout: http.proxyFailTimeout,
-            limits: http.limits
-        )
-        visible.path = http.path
-        visible.stripsPath = http.stripsPath
-        visible.certificate = http.certificate
-        visible.allowedNetworks = http.allowedNetworks
-        visible.policy = http.policy
-        visible.upstream = http.upstream
-        visible.skipsVerification = http.skipsVerification
-        visible.compresses = http.compresses
-        visible.redirect = http.redirect
-        visible.maintenancePage = http.maintenancePage
-        endpoint.http = visible
-        return endpoint
-    }
-}
-
-extension HealthCheck {
-    /// The headers of an HTTP check are secret, and so are passwords in URLs.
-    var visibleParts: Self {
-        let visible: Probe =
-            switch probe {
-            case .tcp, .grpc, .none: probe
-            case .exec(let command): .exec(command: command.map(\.maskingURLPasswords))
-            case .http(let request):
-                .http(Request(port: request.port, path: request.path, status: request.status, body: request.body))
-            }
-        return Self(
-            probe: visible,
-            interval: interval,
-            timeout: timeout,
-            startPeriod: startPeriod,
-            startInterval: startInterval,
-            retries: retries
-        )
-    }
-}
-
 // MARK: Free text
 
 extension Service {
     /// The service as the view role sees it. A compose file can put any variable, such as a password, into free text.
-    package var withoutFreeText: Service {
-        func hidden(_ words: [String]) -> [String] { words.isEmpty ? [] : [Self.hiddenText] }
-        var service = redacted
-        service.process.args = hidden(process.args)
-        service.process.entrypoint = hidden(process.entrypoint)
-        service.process.command = hidden(process.command)
-        service.labels = labels.withoutValues
-        for index in preStart.indices { service.preStart[index].command = hidden(preStart[index].command) }
-        for index in endpoints.indices { service.endpoints[index].http?.maintenancePage = nil }
-        switch healthCheck?.probe {
-        case .exec(let command): service.healthCheck?.probe = .exec(command: hidden(command))
-        case .http(let request):
-            service.healthCheck?.probe = .http(
-                .init(port: request.port, path: String(request.path.prefix { $0 != "?" }), status: request.status)
-            )
-        default: break
-        }
-        return service
-    }
+    package var withoutFreeText: Service { removing(.freeText) }
 
     /// ``withoutFreeText``, with the names of the variables. This is what `sctl apps inspect` shows unless it is asked for more.
     package var withoutValues: Service {

@@ -11,7 +11,7 @@ extension ServiceField {
             "name",
             \.name,
             summary: "The service's name: a DNS label.",
-            format: .required(AppSchema.name) { $0.requiredName($1.fields, $1.name, of: "the service") },
+            format: .text(AppSchema.name) { $0.requiredName($1.fields, $1.name, of: "the service") }.alwaysWritten,
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -21,7 +21,7 @@ extension ServiceField {
             \.image,
             summary: "The image, such as `redis:alpine` or `redis@sha256:…`. Required without `build`. An image that "
                 + "was pushed to the cluster takes precedence over the registry's.",
-            format: .required(.string) { $0.image($1.fields, of: $1.service.name) },
+            format: .text { $0.image($1.fields, of: $1.owner.name) }.alwaysWritten,
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -70,10 +70,10 @@ extension ServiceField {
             "process",
             \.process,
             summary: "The command, user and environment. Default: the image's.",
-            format: .value(AppSchema.process, encode: AppFile.node) { $0.process($1.fields) },
+            format: .object(Service.Process.table),
             change: .recreatesContainer,
             role: .deploy,
-            visibility: .only(\.visibleParts)
+            visibility: .visible
         ),
         ServiceField(
             "labels",
@@ -86,13 +86,17 @@ extension ServiceField {
             ),
             change: .keepsContainer,
             role: .deploy,
-            visibility: .visible
+            visibility: .only { labels, redaction in redaction == .freeText ? labels.withoutValues : labels }
         ),
         ServiceField(
             "network",
             \.networkMode,
             summary: "The containers' network. Default: `true`, the cluster's network.",
-            format: .value(AppSchema.network, encode: \.node) { $0.networkMode($1.fields) },
+            format: FieldFormat(
+                schema: AppSchema.network,
+                decode: { $0.networkMode($1.fields) },
+                encode: { $0.node.value }
+            ),
             change: .recreatesContainer,
             role: .adminIf { mode, _ in mode == .host ? ["the host network"] : [] },
             visibility: .visible
@@ -101,7 +105,7 @@ extension ServiceField {
             "mounts",
             \.mounts,
             summary: "Host directories and other file systems to mount.",
-            format: .list(of: AppSchema.mount, encode: AppFile.node) { $0.mounts($1.fields) },
+            format: .list(of: Mount.table) { $0.mounts($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { mounts, allowed in mounts.flatMap { $0.privileges(allowedMounts: allowed) } },
             visibility: .visible
@@ -110,11 +114,9 @@ extension ServiceField {
             "volumes",
             \.volumes,
             summary: "Directories whose data outlives containers.",
-            format: .list(of: .anyOf(.string, AppSchema.volume), encode: AppFile.node) {
-                $0.volumes($1.fields, beside: $1.service.mounts)
-            },
+            format: .list(of: Volume.table) { $0.volumes($1.fields, beside: $1.owner.mounts) },
             change: .recreatesContainer,
-            role: .adminIf { volumes, _ in volumes.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            role: .deploy,
             visibility: .visible
         ),
         ServiceField(
@@ -130,7 +132,7 @@ extension ServiceField {
             "standby",
             \.standby,
             summary: "Keeps standby copies of the service's volumes on other nodes.",
-            format: .optional(.value(AppSchema.standby, encode: AppFile.node) { $0.standby($1.fields) }),
+            format: .optional(.object(StandbyPolicy.table)),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -139,18 +141,16 @@ extension ServiceField {
             "endpoints",
             \.endpoints,
             summary: "Ports that are announced in DNS or served by the proxy.",
-            format: .list(of: .anyOf(AppSchema.shortEndpoint, AppSchema.endpoint), encode: AppFile.node) {
-                $0.endpoints($1.fields)
-            },
+            format: .list(of: Endpoint.table) { $0.endpoints($1.fields) },
             change: .keepsContainer,
             role: .adminIf { endpoints, _ in Endpoint.privileges(of: endpoints) },
-            visibility: .only { $0.map(\.visibleParts) }
+            visibility: .visible
         ),
         ServiceField(
             "ports",
             \.ports,
             summary: "Ports to publish on the nodes, such as `8080:80`.",
-            format: .list(of: .anyOf(.string, AppSchema.port), encode: AppFile.node) { $0.ports($1.fields) },
+            format: .list(of: PublishedPort.table) { $0.ports($1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -169,11 +169,7 @@ extension ServiceField {
             "replicas",
             \.replicas,
             summary: "The number of replicas. Default: 1. A number set with `sctl scale` holds until this one changes.",
-            format: FieldFormat(
-                schema: AppSchema.replicas,
-                decode: { $0.replicas(ofService: $1.service, $1.fields) },
-                encode: { .number("\($0)") }
-            ),
+            format: .number(AppSchema.replicas) { $0.replicas(ofService: $1.owner, $1.fields) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -182,9 +178,7 @@ extension ServiceField {
             "placement_preference",
             \.placementPreference,
             summary: "Which nodes may run the replicas, and how to spread them.",
-            format: .optional(
-                .value(AppSchema.placementPreference, encode: AppFile.node) { $0.placementPreference($1.fields) }
-            ),
+            format: .optional(.object(PlacementPreference.table).decoding { $0.placementPreference($1) }),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -222,7 +216,7 @@ extension ServiceField {
             \.networks,
             summary: "The networks to join. Services can connect to each other only if they share one. Default: the "
                 + "cluster-wide network named `default`.",
-            format: .networks,
+            format: .list(of: ServiceNetwork.table) { $0.networks($1.fields, of: $1.owner) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -267,9 +261,7 @@ extension ServiceField {
             "restart",
             \.restart,
             summary: "When to restart a replica whose process exits.",
-            format: .value(.anyOf(.boolean, AppSchema.restartCondition, AppSchema.restart), encode: AppFile.node) {
-                $0.restart($1.fields)
-            },
+            format: .object(RestartPolicy.table),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -288,7 +280,7 @@ extension ServiceField {
             "update",
             \.update,
             summary: "How replicas are replaced in a rolling update.",
-            format: .value(AppSchema.update, encode: AppFile.node) { $0.update($1.fields) },
+            format: .object(UpdatePolicy.table),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -297,7 +289,7 @@ extension ServiceField {
             "resources",
             \.resources,
             summary: "Limits on CPU, memory and processes.",
-            format: .value(AppSchema.resources, encode: AppFile.node) { $0.resources($1.fields) },
+            format: .object(Resources.table),
             change: .recreatesContainer,
             role: .adminIf { resources, _ in resources.privileges },
             visibility: .visible
@@ -306,11 +298,7 @@ extension ServiceField {
             "reservations",
             \.reservations,
             summary: "The CPU and memory that placement sets aside for each replica.",
-            format: FieldFormat(
-                schema: AppSchema.reservations,
-                decode: { $0.reservations($1.fields, limits: $1.service.resources) },
-                encode: { AppFile.node(of: Resources(cpuMillis: $0.cpuMillis, memory: $0.memory)).value }
-            ),
+            format: .object(Reservations.table).decoding { $0.reservations($1) },
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -319,10 +307,19 @@ extension ServiceField {
             "health_check",
             \.healthCheck,
             summary: "The check that decides whether a replica gets traffic.",
-            format: .optional(.value(AppSchema.healthCheck, encode: AppFile.node) { $0.healthCheck($1.fields) }),
+            format: .optional(.object(HealthCheck.table)),
             change: .keepsContainer,
             role: .deploy,
-            visibility: .only { $0?.visibleParts }
+            visibility: .visible
+        ),
+        ServiceField(
+            "image_check",
+            \.imageCheck,
+            summary: "The timing of the image's own health check, which runs if there is no `health_check`.",
+            format: .object(HealthCheck.Timing.table),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
         ),
     ]
 }

@@ -1,8 +1,9 @@
-/// One field of a service: how the app file writes it, and how the cluster treats it.
+/// One field of a service: a ``Field``, and the effect of changing it.
 ///
 /// ``all`` has a row for each stored property of ``Service``. The decoder, the encoder, ``SpecificationHash``, the
-/// privilege check, redaction, the diff between revisions and the JSON Schema all read that table. No property of a row
-/// has a default value, so the author of a new field has to decide each.
+/// privilege check, redaction, the diff between revisions and the JSON Schema all read that table, and through it the
+/// ``ObjectTable`` of each nested object. No property of a row has a default value, so the author of a new field has to
+/// decide each.
 struct ServiceField: Sendable {
     /// The effect of changing the field on a running container.
     enum Change: Sendable {
@@ -10,98 +11,38 @@ struct ServiceField: Sendable {
         case keepsContainer
     }
 
-    /// The role that is needed to deploy a service with the field.
-    enum Role<Value>: Sendable {
-        /// No value can give control of a node.
-        case deploy
-        /// Every value except the default needs the admin role.
-        case admin
-        /// Some values need the admin role. The function describes each privileged setting in a value.
-        case adminIf(@Sendable (Value, _ allowedMounts: [String]) -> [String])
-
-        /// The role as the reference documentation shows it.
-        var name: String {
-            switch self {
-            case .deploy: "deploy"
-            case .admin: "admin"
-            case .adminIf: "varies"
-            }
-        }
-    }
-
-    /// How much of the field is shown to the view role, and to logins that are limited to other apps.
-    enum Visibility<Value>: Sendable {
-        case visible
-        /// The field is shown as if it had its default value.
-        case secret
-        /// The function returns the visible parts. It must copy those parts, so that a part added later is secret.
-        case only(@Sendable (Value) -> Value)
-    }
-
-    /// The field as the decoder finds it in a document.
-    struct Source {
-        var name: String
-        /// All members of the service's object.
-        var fields: DocumentReader.Fields
-        /// The service, with the values of the earlier rows.
-        var service: Service
-    }
-
     /// The name in the app file.
     let name: String
-    let keyPath: any PartialKeyPath<Service> & Sendable
+    let row: Field<Service>
     let change: Change
     let schema: JSONSchema
-    /// Sets the field from a document. A missing field keeps its default.
-    let decode: @Sendable (inout AppDecoder, DocumentReader.Fields, inout Service) -> Void
-    /// Returns nil if the field is left out of the app file, because it has its default value.
-    let encode: @Sendable (Service) -> JSONNode.Value?
-    let privileges: @Sendable (Service, _ allowedMounts: [String]) -> [String]
-    let redact: @Sendable (inout Service) -> Void
 
     init<Value: Equatable & Sendable>(
         _ name: String,
         _ keyPath: any WritableKeyPath<Service, Value> & Sendable,
         summary: String,
-        format: FieldFormat<Value>,
+        format: FieldFormat<Service, Value>,
         change: Change,
-        role: Role<Value>,
-        visibility: Visibility<Value>
+        role: FieldRole<Value>,
+        visibility: FieldVisibility<Value>
     ) {
-        let defaultValue = Service(name: "", image: "")[keyPath: keyPath]
-        self.name = name
-        self.keyPath = keyPath
-        self.change = change
-        var description = summary
-        if !format.isRequired, case .string(let word) = format.encode(defaultValue) {
+        var description: String = summary
+        if !format.isAlwaysWritten, case .string(let word) = format.encode(Service.blank[keyPath: keyPath]) {
             description += " Default: `\(word)`."
         }
-        schema = format.schema.described(description)
+        self.name = name
+        self.change = change
+        row = Field(name, keyPath, summary: description, format: format, role: role, visibility: visibility)
+        let isPrivileged: Bool = row.outlines.flatMap(\.flattened).contains(where: \.outline.isPrivileged)
+        let roleName: String = if case .admin = role { "admin" } else { isPrivileged ? "varies" : "deploy" }
+        schema = row.outlines[0].schema
             .with("x-recreates-replicas", .bool(change == .recreatesContainer))
-            .with("x-role", .string(role.name))
-        decode = { decoder, fields, service in
-            let source = Source(name: name, fields: fields, service: service)
-            if let value = format.decode(&decoder, source) { service[keyPath: keyPath] = value }
-        }
-        encode = { service in
-            let value = service[keyPath: keyPath]
-            return value != defaultValue || format.isRequired ? format.encode(value) : nil
-        }
-        privileges = { service, allowedMounts in
-            switch role {
-            case .deploy: []
-            case .admin: service[keyPath: keyPath] == defaultValue ? [] : [name]
-            case .adminIf(let describe): describe(service[keyPath: keyPath], allowedMounts)
-            }
-        }
-        redact = { service in
-            switch visibility {
-            case .visible: break
-            case .secret: service[keyPath: keyPath] = defaultValue
-            case .only(let visibleParts): service[keyPath: keyPath] = visibleParts(service[keyPath: keyPath])
-            }
-        }
+            .with("x-role", .string(roleName))
     }
+}
+
+extension Service: FieldOwner {
+    static let blank: Self = Self(name: "", image: "")
 }
 
 /// A setting that can give a service control of its node. Only the admin role can deploy it.
@@ -121,7 +62,7 @@ extension Service {
     ///   nodes' `AllowedMounts` setting. Their subdirectories are not allowed.
     public func privilegedSettings(allowedMounts: [String] = []) -> [PrivilegedSetting] {
         ServiceField.all.flatMap { field in
-            field.privileges(self, allowedMounts).map { PrivilegedSetting(field: field.name, description: $0) }
+            field.row.privileges(self, allowedMounts).map { PrivilegedSetting(field: field.name, description: $0) }
         }
     }
 
@@ -131,17 +72,18 @@ extension Service {
     }
 
     /// The service without its secrets, such as environment variables and passwords.
-    package var redacted: Service {
-        var service = self
-        for field in ServiceField.all { field.redact(&service) }
+    package var redacted: Service { removing(.secrets) }
+
+    func removing(_ redaction: Redaction) -> Service {
+        var service: Service = self
+        for field in ServiceField.all { field.row.redact(&service, redaction) }
         return service
     }
 
     /// The sorted names of the app file's fields that differ from an earlier revision. Values are not exposed.
     package func changedFields(since earlier: Service) -> [String] {
-        let new = withoutDerivedValues
-        let old = earlier.withoutDerivedValues
-        return ServiceField.all.filter { $0.encode(new) != $0.encode(old) }.map(\.name).sorted()
+        let (new, old): (JSONNode, JSONNode) = (AppFile.node(of: self), AppFile.node(of: earlier))
+        return ServiceField.names.filter { new[$0] != old[$0] }.sorted()
     }
 
     /// The number of replicas of a global service follows the number of nodes, so it is not part of the app file.

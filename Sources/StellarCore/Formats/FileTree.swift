@@ -1,14 +1,16 @@
 /// A file, or a directory with everything in it, in the form in which it is uploaded, hashed and stored.
 ///
-/// A tree has no links and no paths, only names, so writing it cannot reach outside its root. Equal trees have equal
-/// encodings. All numbers are big-endian:
+/// A tree has no paths, only unique names, and its root is no link. So writing it cannot reach outside that root. Equal trees
+/// have equal encodings. All numbers are big-endian:
 ///
 ///     tree      = kind (1 byte) mode (2 bytes) count (4 bytes) body
 ///     file      = kind 0, and `count` bytes
 ///     directory = kind 1, and `count` times: name length (1 byte), name, tree. Names are in ascending byte order.
+///     link      = kind 2, mode 0, and the target in `count` bytes
 package enum FileTree: Sendable, Hashable {
     case file(mode: UInt16, bytes: [UInt8])
     case directory(mode: UInt16, entries: [Entry])
+    case link(target: String)
 
     package struct Entry: Sendable, Hashable {
         package var name: String
@@ -37,6 +39,8 @@ package enum FileTree: Sendable, Hashable {
         switch self {
         case .file(let mode, let bytes):
             return header(kind: 0, mode: mode, count: bytes.count) + bytes
+        case .link(let target):
+            return header(kind: 2, mode: 0, count: target.utf8.count) + target.utf8
         case .directory(let mode, let entries):
             var bytes = header(kind: 1, mode: mode, count: entries.count)
             for entry in entries.sorted(by: { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }) {
@@ -45,6 +49,14 @@ package enum FileTree: Sendable, Hashable {
                 bytes += entry.tree.encoded
             }
             return bytes
+        }
+    }
+
+    package var hasLinks: Bool {
+        switch self {
+        case .file: false
+        case .link: true
+        case .directory(_, let entries): entries.contains(where: \.tree.hasLinks)
         }
     }
 
@@ -62,10 +74,17 @@ package enum FileTree: Sendable, Hashable {
         var entryCount = 0
 
         mutating func tree(depth: Int) -> FileTree? {
-            guard depth <= maximumDepth, let kind = number(size: 1), kind <= 1,
+            guard depth <= maximumDepth, let kind = number(size: 1), kind <= 2,
                 let mode = number(size: 2), mode <= 0o777, let count = number(size: 4)
             else { return nil }
             if kind == 0 { return take(count).map { .file(mode: UInt16(mode), bytes: Array($0)) } }
+            if kind == 2 {
+                guard depth > 0, mode == 0, (1..<4096).contains(count), let bytes = take(count), !bytes.contains(0)
+                else {
+                    return nil
+                }
+                return String(validating: bytes, as: UTF8.self).map { .link(target: $0) }
+            }
             entryCount += count
             guard entryCount <= maximumEntries else { return nil }
             var entries: [Entry] = []

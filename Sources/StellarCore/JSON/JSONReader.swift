@@ -11,7 +11,7 @@ package struct JSONReader {
     private var valueCount = 0
     private let maximumValues: Int
 
-    /// Parses a document that holds one value. White space and a leading byte order mark are ignored.
+    /// Parses a document that holds one value. A file that a person has saved must first go through ``TextFile``.
     package static func read(
         _ bytes: [UInt8],
         maximumSize: Int,
@@ -24,7 +24,6 @@ package struct JSONReader {
             )
         }
         var reader = JSONReader(bytes: bytes, maximumValues: maximumValues)
-        if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { reader.index = 3 }
         reader.skipSpace()
         guard reader.peek != nil else { throw reader.error("the document is empty") }
         let node = try reader.value()
@@ -257,14 +256,11 @@ package struct JSONReader {
 /// Offsets must be queried in ascending order, so that the text is scanned only once.
 package struct TextPositions {
     private let bytes: [UInt8]
-    private var index: Int
+    private var index: Int = 0
     private var line = 1
     private var column = 1
 
-    package init(in bytes: [UInt8]) {
-        self.bytes = bytes
-        index = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
-    }
+    package init(in bytes: [UInt8]) { self.bytes = bytes }
 
     /// Returns the position of a byte offset, which must not be less than the previous one.
     package mutating func position(of offset: Int) -> (line: Int, column: Int) {

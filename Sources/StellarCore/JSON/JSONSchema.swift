@@ -41,7 +41,9 @@ struct JSONSchema: Sendable {
 
     static func map(of value: Self) -> Self { Self(["type": .string("object"), "additionalProperties": value.value]) }
 
-    static func anyOf(_ schemas: Self...) -> Self { Self(["anyOf": .array(schemas.map { JSONNode($0.value) })]) }
+    static func anyOf(_ schemas: Self...) -> Self { anyOf(schemas) }
+
+    static func anyOf(_ schemas: [Self]) -> Self { Self(["anyOf": .array(schemas.map { JSONNode($0.value) })]) }
 
     /// An object with these described members and no others.
     static func object(required: [String] = [], _ members: [(name: String, schema: Self, description: String)]) -> Self

@@ -38,6 +38,7 @@ public struct App: Sendable, Hashable {
 
     /// Returns the service with the given name, or `nil` if there is none.
     public func service(named name: String) -> Service? {
-        services.first { $0.name == name }
+        // `first(where:)` would copy each service that it looks at.
+        services.indices.first { services[$0].name == name }.map { services[$0] }
     }
 }

@@ -22,6 +22,8 @@ public enum EventType: String, Sendable, Codable {
     case jobStarted = "job_started"
     /// A job or step has finished. Fields: `run`, `state`.
     case jobFinished = "job_finished"
+    /// A job or step may have to run again, because a dependency without volumes has moved.
+    case jobLapsed = "job_lapsed"
     /// A node has data that a volume's primary may lack. Field: `volume`.
     case volumeDiverged = "volume_diverged"
     /// Diverged data was moved to the trash. Field: `volume`.

@@ -26,6 +26,12 @@ public struct ImageBuild: Sendable, Hashable {
     public var pullsBaseImages = false
     /// Whether every instruction runs again.
     public var ignoresCache = false
+    /// The images in a registry that Docker may take cached layers from. Podman and Buildah cannot use them.
+    public var cacheImages: [String] = []
+    /// The size of `/dev/shm` in `RUN` instructions, in bytes.
+    public var sharedMemory: UInt64?
+    /// The resource limits of `RUN` instructions.
+    public var ulimits: [ProcessLimit] = []
 
     /// Creates a build with the builder's defaults.
     public init(context: String) {

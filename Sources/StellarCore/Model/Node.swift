@@ -63,14 +63,14 @@ public struct NodeLoad: Sendable, Hashable {
 
     /// Returns whether the node has enough unreserved memory for another replica. This is always true if the service
     /// reserves no memory or the capacity is unknown.
-    func hasMemory(for service: Service, on capacity: NodeCapacity?) -> Bool {
+    package func hasMemory(for service: Service, on capacity: NodeCapacity?) -> Bool {
         guard let capacity, let wanted = service.reservations.memory else { return true }
         return memory.addingClamped(wanted) <= capacity.memory
     }
 
     /// Returns whether another replica would overcommit the node's CPUs. CPUs are time-shared, so this lowers the
     /// node's rank but does not exclude it.
-    func lacksCPU(for service: Service, on capacity: NodeCapacity?) -> Bool {
+    package func lacksCPU(for service: Service, on capacity: NodeCapacity?) -> Bool {
         guard let capacity, let wanted = service.reservations.cpuMillis else { return false }
         return cpuMillis.addingClamped(wanted) > capacity.cpuMillis
     }

@@ -14,6 +14,8 @@ extension Service {
         public var args: [String]
         /// Replaces the image's entrypoint and clears its command, unless empty. This cannot be combined with ``args``.
         public var entrypoint: [String] = []
+        /// Runs the command without the image's entrypoint. This has no effect with ``args`` or ``entrypoint``.
+        public var skipsEntrypoint: Bool = false
         /// Replaces the image's command, unless empty. This cannot be combined with ``args``.
         public var command: [String] = []
         /// Environment variables, as `KEY=value`. They override the image's variables of the same name.

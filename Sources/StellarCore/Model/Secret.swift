@@ -76,6 +76,22 @@ public enum Secret {
         return value.dropLast(value.suffix(2) == [0x0D, 0x0A] ? 2 : 1)
     }
 
+    /// Ends the version of a value whose variables get its ``text(of:)``. A value without it keeps its byte order mark and blank
+    /// lines there, because a database may have been set up with them.
+    package static let textMark: String = "-text"
+
+    /// A saved value as a variable should have it: as a ``TextFile``, and without the line ends after a single line.
+    package static func text(of value: [UInt8]) -> [UInt8] {
+        guard let bytes = try? TextFile(value).validated() else { return value }
+        let line: ArraySlice<UInt8> = bytes.prefix { $0 != 0x0A }
+        return bytes[line.endIndex...].allSatisfy { $0 == 0x0A } ? Array(line) : bytes
+    }
+
+    /// What `secret://` gives for a value with this version.
+    package static func variable(from value: [UInt8], version: String?) -> [UInt8] {
+        version?.hasSuffix(textMark) == true ? text(of: value) : withoutLineEnding(value)
+    }
+
     private static let dot = UInt8(ascii: ".")
 
     private static func isNameByte(_ byte: UInt8) -> Bool {

@@ -115,7 +115,7 @@ extension App {
         }
         var problems: [String] = []
         for (secret, parts) in places.sorted(by: { $0.key < $1.key }) {
-            guard let bytes = value(secret).map(Secret.withoutLineEnding) else { continue }
+            guard let bytes = value(secret).map(Secret.text) else { continue }
             let isDirect: Bool = direct.contains(secret)
             let broken: [SecretURLPart: String] = parts.filter { !$0.key.accepts(bytes, mayBeEncoded: !isDirect) }
             guard let place = broken.values.min() else { continue }

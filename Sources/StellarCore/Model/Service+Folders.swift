@@ -13,7 +13,7 @@ extension Service {
 
     /// Whether two services of one app share a volume, or write to overlapping directories of a node.
     package func sharesFolders(with other: Service) -> Bool {
-        !sharedVolumeNames.isDisjoint(with: other.sharedVolumeNames)
+        sharesVolume(with: other)
             || writableFolders.contains { own in
                 other.writableFolders.contains { own == $0 || own.isPath(below: $0) || $0.isPath(below: own) }
             }

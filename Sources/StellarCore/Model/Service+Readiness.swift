@@ -27,7 +27,9 @@ extension Service {
 
     /// The check that runs against the service's replicas: its own, or else the image's, or else the readiness check.
     package func effectiveCheck(imageCheck: HealthCheck?) -> HealthCheck? {
-        guard var check = healthCheck ?? imageCheck else { return readinessPort.map(HealthCheck.readiness(port:)) }
+        guard var check = healthCheck ?? imageCheck?.with(self.imageCheck) else {
+            return readinessPort.map(HealthCheck.readiness(port:))
+        }
         if case .http(var request) = check.probe {
             let given = Set(request.headers.keys.map { $0.lowercased() })
             for (name, value) in proxyHeaders(port: request.port) where !given.contains(name.lowercased()) {
@@ -66,7 +68,7 @@ extension HealthCheck {
 
     /// Identifies what the check tests, whatever its timing.
     package var fingerprint: String {
-        StellarCore.fingerprint(of: AppFile.node(of: HealthCheck(probe: probe)).text(indented: false))
+        StellarCore.fingerprint(of: HealthCheck.table.node(of: HealthCheck(probe: probe)).text(indented: false))
     }
 
     /// The check of a service that has a port but no health check.

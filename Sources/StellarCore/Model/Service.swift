@@ -75,6 +75,8 @@ public struct Service: Sendable, Hashable {
     /// The health check. If nil, the image's check is used. If the image has none, a replica with a TCP port is ready once the
     /// port accepts connections.
     public var healthCheck: HealthCheck?
+    /// The timing of the image's health check. It has no effect with a ``healthCheck``.
+    public var imageCheck: HealthCheck.Timing = HealthCheck.Timing()
     /// The settings for rolling updates.
     public var update = UpdatePolicy()
     /// Whether the root file system is read-only.

@@ -67,7 +67,7 @@ public enum NodeStatus: String, Sendable, Codable {
 }
 
 /// Why a replica in the state `stopped` is not running.
-package enum RestingState: String, Sendable {
+public enum RestingState: String, Sendable, Codable {
     /// It is a job that waits for its next scheduled run.
     case scheduled
     /// It is a job that has never run, and has no run scheduled.

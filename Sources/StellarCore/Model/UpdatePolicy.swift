@@ -18,8 +18,16 @@ public struct UpdatePolicy: Sendable, Hashable {
         case proceed = "continue"
     }
 
-    /// The maximum number of replicas in a batch, from 1 to ``AppFile/maximumReplicas``. The default is 1.
-    public var maxParallel = 1
+    /// The maximum number of replicas in a batch, from 1 to ``AppFile/maximumReplicas``.
+    ///
+    /// Until it is set, it reads as 1, and batches may grow: a service whose new replicas start first updates one replica,
+    /// then half of all, and then the rest, if the nodes have room. Setting any value, including 1, turns that off.
+    public var maxParallel: Int {
+        get { statedMaxParallel ?? 1 }
+        set { statedMaxParallel = newValue }
+    }
+    /// ``maxParallel``, if it has been set.
+    package var statedMaxParallel: Int?
     /// The update order, or `nil` to choose one automatically.
     ///
     /// The default is ``Order/startFirst``. It is ``Order/stopFirst`` if ``Service/hasDataOnNodes`` is `true`, because

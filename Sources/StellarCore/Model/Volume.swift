@@ -209,8 +209,18 @@ extension Service {
         volumes += Set(usable.map(PathRule.normal)).sorted().map { Volume(imagePath: $0) }
     }
 
-    /// The names of the volumes that the service shares with the rest of its app.
-    var sharedVolumeNames: Set<String> { Set(volumes.filter { $0.scope != .replica }.map(\.name)) }
+    /// Whether two services of one app mount the same shared volume.
+    func sharesVolume(with other: Service) -> Bool {
+        volumes.contains { own in
+            own.scope != .replica && other.volumes.contains { $0.name == own.name && $0.scope != .replica }
+        }
+    }
+
+    /// Whether any replica, existing or not, mounts a volume of the service's app.
+    package func uses(_ volume: VolumeID) -> Bool {
+        guard volume.replica?.service ?? name == name else { return false }
+        return volumes.contains { $0.name == volume.name && ($0.scope == .replica) == (volume.replica != nil) }
+    }
 
     /// The volumes that one of its replicas mounts, sorted.
     package func volumeIDs(of replica: ContainerID) -> [VolumeID] { Set(volumes.map { $0.id(for: replica) }).sorted() }
@@ -225,17 +235,6 @@ extension App {
 
     /// Returns the services that mount a volume. The replica that owns a per-replica volume need not currently exist.
     package func services(using volume: VolumeID) -> [Service] {
-        services.filter { service in
-            let replica = ContainerID(app: name, service: service.name, replica: volume.replica?.replica ?? 0)
-            return service.volumes.contains { $0.id(for: replica) == volume }
-        }
-    }
-
-    /// Whether a volume must be on the same node as a replica: the replica mounts it, or shares a node with one that does.
-    package func isVolume(_ volume: VolumeID, tiedTo replica: ContainerID) -> Bool {
-        guard let service = service(named: replica.service) else { return false }
-        let group = servicesSharingNode(with: service).map(\.name)
-        guard !group.isEmpty else { return service.volumes.contains { $0.id(for: replica) == volume } }
-        return services(using: volume).contains { group.contains($0.name) }
+        volume.app == name ? services.indices.filter { services[$0].uses(volume) }.map { services[$0] } : []
     }
 }

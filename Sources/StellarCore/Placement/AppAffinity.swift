@@ -9,8 +9,9 @@ struct AppAffinity {
     init(of app: App, input: PlacementInput) {
         preferred = app.labels[Placement.dockerNodeLabel]
         var load = input.load ?? [:]
+        let ties: [String: [Service]] = app.servicesSharingNodes
         for service in app.services {
-            let placing = ServicePlacement(service, of: app, input: input, load: [:])
+            let placing = ServicePlacement(service, of: app, ties: ties, input: input, load: [:])
             // Stopped services count too, because `start` places them one at a time.
             guard placing.isOnOneNode || service.replicas == 0 else { continue }
             let current = placing.currentNodes

@@ -52,8 +52,9 @@ extension Placement {
         guard groups.count > 1 else { return groups.first }
         let preferred = input.nodes.first { $0.id == app.labels[dockerNodeLabel] }?.group
         groups = groups.filter { $0 == preferred } + groups.filter { $0 != preferred }
+        let ties: [String: [Service]] = app.servicesSharingNodes
         let options = app.services.filter { !$0.isGlobal }.compactMap { service in
-            let placing = ServicePlacement(service, of: app, input: input, load: [:])
+            let placing = ServicePlacement(service, of: app, ties: ties, input: input, load: [:])
             return input.groups(of: placing.currentNodes).nonEmpty ?? Set(placing.permittedNodes.map(\.group)).nonEmpty
         }
         return groups.first { group in options.allSatisfy { $0.contains(group) } } ?? groups.first

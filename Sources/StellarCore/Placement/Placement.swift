@@ -115,8 +115,10 @@ public enum Placement {
         var load = input.load ?? [:]
         let present = previous.numbers(in: app.name)
         var errors: [PlacementError] = []
+        // For a part of an app, each service looks up its own.
+        let ties: [String: [Service]] = whole == nil ? app.servicesSharingNodes : [:]
         for service in app.services {
-            var placing = ServicePlacement(service, of: whole ?? app, input: input, load: load)
+            var placing = ServicePlacement(service, of: whole ?? app, ties: ties, input: input, load: load)
             placing.joinTiedServices(placed: assignment, previous: previous)
             var known = present[service.name] ?? []
             if placing.isOnOneNode {

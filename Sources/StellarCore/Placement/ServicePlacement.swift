@@ -27,12 +27,13 @@ struct ServicePlacement {
     /// The load from all apps on each node.
     private(set) var load: [String: NodeLoad]
 
-    init(_ service: Service, of app: App, input: PlacementInput, load: [String: NodeLoad]) {
+    /// - Parameter ties: The app's `servicesSharingNodes`.
+    init(_ service: Service, of app: App, ties: [String: [Service]], input: PlacementInput, load: [String: NodeLoad]) {
         self.service = service
         spec = app
         // A rollout may have narrowed the placement preference of `service`.
         let declared = app.service(named: service.name) ?? service
-        let tied = app.servicesSharingNode(with: declared)
+        let tied: [Service] = ties[service.name] ?? app.servicesSharingNode(with: declared)
         let limits = (tied.isEmpty ? [declared] : tied).flatMap {
             input.hostPathLimits(of: $0, isOnOneNode: !tied.isEmpty) + input.deviceLimits(of: $0)
         }
@@ -65,8 +66,7 @@ struct ServicePlacement {
     mutating func joinTiedServices(placed: Assignment, previous: Assignment) {
         guard !tied.isEmpty else { return }
         let names = tied.map(\.name)
-        let replica = ContainerID(app: app, service: service.name, replica: 0)
-        let volume = input.homes.keys.filter { spec.isVolume($0, tiedTo: replica) }.min()
+        let volume: VolumeID? = input.homes.keys.filter { id in id.app == app && tied.contains { $0.uses(id) } }.min()
         tiedNode =
             volume.flatMap { input.homes[$0] }
             ?? (placed.entries + previous.entries).first {
@@ -82,7 +82,7 @@ struct ServicePlacement {
         for slot in slots {
             let home = tiedNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
             if let home, limits.contains(where: { !$0.nodes.contains(home) }) {
-                let volumes = input.homes.filter { $0.value == home && spec.isVolume($0.key, tiedTo: slot) }.keys
+                let volumes = spec.volumes(tiedTo: slot, among: input.homes.filter { $0.value == home }.keys)
                 let causes =
                     ties + volumes.sorted().map { "volume \($0) is on \(home) (see: \(Remedy("volumes", "move")))" }
                 return .failure(PlacementError(app: app, service: service, limits: limits, causes: causes))
@@ -119,10 +119,7 @@ struct ServicePlacement {
 
     /// The nodes that have the service's volumes, or else those that keep its current replicas.
     var currentNodes: Set<String> {
-        let homes = input.homes.filter { volume, _ in
-            let replica = ContainerID(app: app, service: service.name, replica: volume.replica?.replica ?? 0)
-            return service.volumeIDs(of: replica).contains(volume)
-        }
+        let homes = service.volumes.isEmpty ? [:] : input.homes.filter { service.uses($0.key) && $0.key.app == app }
         let occupied = keeping.intersection(input.occupied[service.name] ?? [])
         return occupied.intersection(homes.values).nonEmpty ?? Set(homes.values).nonEmpty ?? occupied
     }

@@ -98,7 +98,7 @@ actor IPv6Network {
 extension ContainerNetwork {
     /// Follows the host's IPv6 addresses until cancelled, and then closes the published IPv6 ports.
     package func followIPv6() async {
-        guard let ipv6 else { return }
+        guard let ipv6 = firewall.ipv6 else { return }
         for await _ in NetlinkNotifications.arrivals(family: NETLINK_ROUTE, groups: [IPv6Network.addressGroup]) {
             // An error is recorded in `problem`, and the next repair tries again.
             if await ipv6.isOutdated() { _ = try? await repair() }
@@ -108,7 +108,7 @@ extension ContainerNetwork {
 
     /// Gives IPv6 to the containers that started before the host had it, and restores lost neighbour entries.
     func repairIPv6Attachments() async throws {
-        guard let ipv6, await ipv6.isEnabled else { return }
+        guard let ipv6 = firewall.ipv6, await ipv6.isEnabled else { return }
         for id in try await attachedIDs() {
             if let address = try? await attachment(id)?.address {
                 await ipv6.connect(address, namespace: namespacePath(id))

@@ -57,6 +57,9 @@ package struct ContainerFile: Sendable, Hashable {
         defer { close(descriptor) }
         let permissions: UInt16
         switch tree {
+        case .link(let target):
+            guard symlink(target, path) == 0, lchown(path, owner.uid, owner.gid) == 0 else { throw failure(path) }
+            return
         case .file(let mode, let bytes):
             permissions = settings.mode ?? mode
             descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)

@@ -130,7 +130,9 @@ package struct ContainerSecrets: Sendable {
                     "variable \(variable): the secrets in the environment exceed 1 MiB"
                 )
             }
-            let bytes = Secret.expand(entry) { Secret.withoutLineEnding(values[$0] ?? []) }
+            let bytes = Secret.expand(entry) {
+                Secret.variable(from: values[$0] ?? [], version: service.secretVersions[$0])
+            }
             guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
                 throw StellarError(
                     .failedPrecondition,

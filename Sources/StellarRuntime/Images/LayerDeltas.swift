@@ -1,10 +1,11 @@
-import FoundationEssentials
+package import FoundationEssentials
 import Logging
 package import NIOCore
 import StellarCore
 import StellarSystem
 import StellarTransfer
 import Synchronization
+import SystemPackage
 
 /// Transfers a layer as its differences from an older one, with rsync.
 ///
@@ -126,6 +127,35 @@ package final class LayerDeltas: Sendable {
             )
         }
         return isReceived
+    }
+
+    /// Receives bytes that are too many for memory, without verifying them. They stay on the disk until they are released.
+    package func download(_ descriptor: Descriptor, from source: any ContentSource) async throws -> Data {
+        try Disk.makeDirectory(directory, mode: 0o700)
+        // No disk is this large, and the sum must not overflow.
+        let size: Int64 = min(descriptor.size, 1 << 50)
+        let reserved: Int64 = reservedBytes.add(size, ordering: .relaxed).newValue
+        defer { reservedBytes.subtract(size, ordering: .relaxed) }
+        if let shortage = DiskRoom(at: directory)?.shortage(for: UInt64(clamping: reserved)) {
+            throw StellarError(.resourceExhausted, shortage)
+        }
+        let path: String = "\(directory)/\(UUID().uuidString)"
+        let file: SystemPackage.FileDescriptor = try SystemPackage.FileDescriptor.open(
+            path,
+            .writeOnly,
+            options: [.create, .exclusiveCreate, .closeOnExec],
+            permissions: .ownerReadWrite
+        )
+        defer {
+            try? file.close()
+            try? FileManager.default.removeItem(atPath: path)
+        }
+        try await source.read(descriptor, from: 0, idle: {}) { bytes in
+            _ = try await blocking { [descriptor = file.rawValue] in
+                try SystemPackage.FileDescriptor(rawValue: descriptor).writeAll(bytes)
+            }
+        }
+        return try Data(contentsOf: URL(filePath: path), options: .alwaysMapped)
     }
 
     /// Deletes what broken transfers have left, if that was a day ago, or if disk space is short.

@@ -30,7 +30,8 @@ package struct PullSchedule: Sendable {
         self.parallel = parallel
     }
 
-    package var isDone: Bool { downloaded.count == count && nextUnpack == count && !isUnpacking }
+    package var isDownloaded: Bool { downloaded.count == count }
+    package var isDone: Bool { isDownloaded && nextUnpack == count && !isUnpacking }
 
     /// The first actions.
     package mutating func start() -> [Action] { due() }

@@ -12,6 +12,8 @@ public struct PullOptions: Sendable {
     package var deltas: LayerDeltas?
     /// Called with the size of the missing layers, in bytes, before they are fetched. It throws if they do not fit.
     package var makeRoom: (@Sendable (UInt64) async throws -> Void)?
+    /// Called with the same size once all layers are stored, before the top one is unpacked. It must not block.
+    package var didFetchLayers: (@Sendable (UInt64) -> Void)?
 
     /// Creates options that default to this machine's platform.
     public init(

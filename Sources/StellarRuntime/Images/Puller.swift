@@ -263,8 +263,8 @@ struct Puller: Sendable {
         return LayerDeltas.image(mostLike: layers, among: images) ?? []
     }
 
-    private func makeRoom(for layers: [Descriptor]) async throws {
-        guard let makeRoom = options.makeRoom else { return }
+    /// The bytes of the layers that the store does not have.
+    private func missingSize(of layers: [Descriptor]) async throws -> UInt64 {
         var bytes: UInt64 = 0
         var seen: Set<ContentDigest> = []
         for layer in layers where seen.insert(layer.digest).inserted {
@@ -272,14 +272,19 @@ struct Puller: Sendable {
             // The sizes are not verified yet, and their sum must not overflow.
             bytes += min(UInt64(clamping: layer.size), 1 << 40)
         }
-        if bytes > 0 { try await makeRoom(bytes) }
+        return bytes
     }
 
     private func layers(_ layers: [Descriptor], diffIDs: [ContentDigest], chain: [ContentDigest]) async throws {
         // An unknown snapshotter fails here, before any layer is downloaded.
-        if let top = chain.last { _ = try await unpacker.has(top) }
-        try await makeRoom(for: layers)
-        let previous = layers.contains(where: allowsDelta) ? (try? await previousLayers(of: layers)) ?? [] : []
+        if let top = chain.last { _ = try await self.unpacker.has(top) }
+        let missingBytes: UInt64 = try await missingSize(of: layers)
+        if missingBytes > 0 { try await options.makeRoom?(missingBytes) }
+        let mayBeFolder: Bool = reference.isPushed && layers.map(\.kind) == [.layer(.none)]
+        let needsPrevious: Bool = mayBeFolder || layers.contains(where: allowsDelta)
+        let previous: [Descriptor] = needsPrevious ? (try? await previousLayers(of: layers)) ?? [] : []
+        let similar: ContentDigest? = mayBeFolder && previous.count == 1 ? previous[0].digest : nil
+        let unpacker: Unpacker = Unpacker(store: store, snapshotter: options.snapshotter, name: name, similar: similar)
         let parallel = origin?.isSequential == true ? 1 : PullSchedule.parallelDownloads
         var schedule = PullSchedule(layers: layers.count, parallel: parallel)
         let order = LayerOrder()
@@ -307,7 +312,11 @@ struct Puller: Sendable {
                 }
             }
             begin(schedule.start())
-            while let event = try await group.next() { begin(schedule.handle(event)) }
+            while let event = try await group.next() {
+                let actions: [PullSchedule.Action] = schedule.handle(event)
+                if case .downloaded = event, schedule.isDownloaded { options.didFetchLayers?(missingBytes) }
+                begin(actions)
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarSystem
+import StellarTransfer
 import SwiftProtobuf
 
 /// Turns an image's layers into snapshots named by their chain ids, as containerd's own clients do.
@@ -12,6 +13,8 @@ struct Unpacker: Sendable {
     let snapshotter: String
     /// The image's full name, for messages.
     let name: String
+    /// If the image may be a mounted directory, the layer of its previous version.
+    var similar: ContentDigest?
 
     /// The number of attempts. Other clients may be creating the same snapshot concurrently.
     private static let attempts = 5
@@ -85,7 +88,7 @@ struct Unpacker: Sendable {
         evenIfItExists: Bool
     ) async throws -> Bool {
         let thing = "layer \(layer.digest) of image \(name)"
-        let key = "extract-\(UUID().uuidString.lowercased()) \(target)"
+        let key = Self.temporaryKey(for: target)
         let labels = evenIfItExists ? [:] : [ContentLabels.snapshotReference: target.description]
         var prepare = ContainerdSnapshotsPrepareSnapshotRequest()
         prepare.snapshotter = snapshotter
@@ -106,7 +109,8 @@ struct Unpacker: Sendable {
             return false
         }
         do {
-            let applied = try await apply(layer, to: mounts, thing: thing)
+            let isLinked: Bool = parent == nil && layer.digest == diffID ? try await link(layer, into: mounts) : false
+            let applied = isLinked ? diffID.description : try await apply(layer, to: mounts, thing: thing)
             guard applied == diffID.description else {
                 throw ImageError(
                     .corrupt,
@@ -128,6 +132,59 @@ struct Unpacker: Sendable {
             if says(error, .alreadyExists) { return false }
             throw error
         }
+    }
+
+    private static func temporaryKey(for snapshot: ContentDigest) -> String {
+        "extract-\(UUID().uuidString.lowercased()) \(snapshot)"
+    }
+
+    /// Unpacks a mounted directory by linking to the unchanged files of ``similar``, and verifies the layer's digest.
+    ///
+    /// - Returns: false if that is not possible. The snapshot is then still empty.
+    private func link(_ layer: Descriptor, into mounts: [ContainerdMount]) async throws -> Bool {
+        let runtime: ContainerRuntime = store.runtime
+        guard snapshotter == Service.defaultSnapshotter, let similar,
+            let directory = LayeredRoot(mounts: mounts)?.layers.first, try await has(similar),
+            let archive = try await runtime.mappedBlob(layer.digest),
+            let baseArchive = try await runtime.mappedBlob(similar),
+            let baseDirectory = try await self.directory(of: similar)
+        else { return false }
+        return try await runtime.withFolderLayers { [name] in
+            guard let base = FolderLayer(archive: baseArchive), let new = FolderLayer(archive: archive),
+                ContentDigest.sha256(archive) == layer.digest
+            else { return false }
+            do {
+                try FolderTree(layer: new, directory: directory)
+                    .unpack(linkingTo: FolderTree(layer: base, directory: baseDirectory))
+                return true
+            } catch {
+                runtime.logger.info(
+                    "cannot reuse a directory's files; unpacking all of them",
+                    metadata: ["image": "\(name)", "reason": "\(error)"]
+                )
+                for part in try Disk.names(in: directory) {
+                    try FileManager.default.removeItem(atPath: "\(directory)/\(part)")
+                }
+                return false
+            }
+        }
+    }
+
+    /// The files of a committed snapshot without a parent. containerd names them only in the mounts of a child.
+    private func directory(of snapshot: ContentDigest) async throws -> String? {
+        var request: ContainerdSnapshotsPrepareSnapshotRequest = ContainerdSnapshotsPrepareSnapshotRequest()
+        let key: String = Self.temporaryKey(for: snapshot)
+        request.snapshotter = snapshotter
+        request.key = key
+        request.parent = snapshot.description
+        let mounts: [ContainerdMount] = try await store.call(
+            SnapshotsMethod.prepare,
+            request,
+            timeout: ContainerRuntime.slowTimeout,
+            naming: "snapshot \(snapshot)"
+        ).mounts
+        await shielded { await remove(key) }
+        return LayeredRoot(mounts: mounts)?.layers.last
     }
 
     private func apply(_ layer: Descriptor, to mounts: [ContainerdMount], thing: String) async throws -> String {

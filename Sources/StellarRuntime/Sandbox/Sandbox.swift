@@ -39,6 +39,8 @@ package struct Sandbox: Sendable {
     var hasCapabilities: Bool
     /// The size to which a file may grow, in bytes.
     var maximumFileSize: Int64?
+    /// How much to lower the program's CPU priority, as for nice(1).
+    var niceness: Int
 
     /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
     package static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
@@ -54,13 +56,15 @@ package struct Sandbox: Sendable {
         readable: [String] = [],
         launch: Launch? = nil,
         hasCapabilities: Bool = true,
-        maximumFileSize: Int64? = nil
+        maximumFileSize: Int64? = nil,
+        niceness: Int = 0
     ) {
         self.writable = writable
         self.readable = readable
         self.launch = launch
         self.hasCapabilities = hasCapabilities
         self.maximumFileSize = maximumFileSize
+        self.niceness = niceness
     }
 
     /// Runs a program until it exits.
@@ -96,7 +100,8 @@ package struct Sandbox: Sendable {
         let copy = CStellar_memory_file(bytes, bytes.count)
         defer { close(copy) }
         let program = access(ShimPipe.path(copy), X_OK) == 0 ? ShimPipe.path(copy) : original
-        let launcher = ["/bin/sh", "-c", script, "sh", program, "--seccomp", "7"]
+        let nice: [String] = niceness == 0 ? [] : [try HostProgram.path(of: "nice"), "-n", "\(niceness)"]
+        let launcher: [String] = nice + ["/bin/sh", "-c", script, "sh", program, "--seccomp", "7"]
         let command = launcher + options + (try launch?.command ?? [HostProgram.path(of: name)]) + arguments
         let end = try await HostProgram.run(name, command: command, input: [], environment: launch?.environment ?? [:])
         // bwrap fails with status 1, which for tar would only mean that a file has changed.

@@ -56,9 +56,10 @@ struct CDIFile: Decodable {
     }
 
     init(_ bytes: [UInt8], isJSON: Bool) throws {
+        let text: [UInt8] = try TextFile(bytes).validated()
         let json =
             isJSON
-            ? bytes : Array(try YAMLReader.read(bytes, maximumSize: Self.maximumBytes).text(indented: false).utf8)
+            ? text : Array(try YAMLReader.read(text, maximumSize: Self.maximumBytes).text(indented: false).utf8)
         self = try JSONDecoder().decode(Self.self, from: Data(json))
     }
 }

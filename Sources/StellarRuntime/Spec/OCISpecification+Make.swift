@@ -62,7 +62,7 @@ extension OCISpecification {
     private static func arguments(_ input: SpecInput) throws(StellarError) -> [String] {
         let (own, image) = (input.service.process, input.image)
         let command = own.command.isEmpty && own.entrypoint.isEmpty ? image.command : own.command
-        let both = (own.entrypoint.isEmpty ? image.entrypoint : own.entrypoint) + command
+        let both = (own.entrypoint.isEmpty && !own.skipsEntrypoint ? image.entrypoint : own.entrypoint) + command
         let arguments = own.args.isEmpty ? both : own.args
         guard !arguments.isEmpty else {
             throw StellarError(

@@ -21,6 +21,7 @@ struct ShimProcess: Sendable, Hashable {
     }
 
     let pid: pid_t
+    /// The container that it was started for. See ``isShared()``.
     let container: String
     let role: Role
     /// Its containerd runtime.
@@ -82,6 +83,40 @@ struct ShimProcess: Sendable, Hashable {
         return specification.annotations?[OCISpecification.containerAnnotation] == container ? .ours : .others
     }
 
+    /// The files of a bundle that have the path of its shim's socket, in containerd 1 and 2.
+    private static let addressFiles: [String] = ["address", "bootstrap.json"]
+    /// Enough for a table of 500,000 Unix sockets.
+    private static let maximumSocketTableBytes: Int = 64 << 20
+
+    /// Whether the server may also run the tasks of other containers. Blocking.
+    ///
+    /// Containers that have the same `io.containerd.runc.v2.group` or `io.kubernetes.cri.sandbox-id` annotation share a server,
+    /// which keeps the ID of the first one after that is gone. Only their bundles show this, by naming the same socket.
+    func isShared() -> Bool {
+        guard let sockets = socketPaths() else { return true }
+        // The link still has the bundle's path after the bundle has been deleted.
+        let parent: String = "/" + Disk.linkTarget("/proc/\(pid)/cwd").pathParts.dropLast().joined(separator: "/")
+        // A hidden name is a bundle that is being removed.
+        let others: [String] = ((try? Disk.names(in: parent)) ?? []).filter { $0 != container && !$0.hasPrefix(".") }
+        return others.contains { other in
+            let addresses: [[UInt8]] = Self.addressFiles.compactMap { ProcFile.bytes("\(parent)/\(other)/\($0)") }
+            return addresses.contains { address in sockets.contains { address.firstRange(of: $0.utf8) != nil } }
+        }
+    }
+
+    /// The paths that the process's Unix sockets are bound to (proc_pid_net(5)); nil if they cannot be read.
+    private func socketPaths() -> [String]? {
+        guard let descriptors = try? Disk.names(in: "/proc/\(pid)/fd"),
+            let table = ProcFile.read("/proc/\(pid)/net/unix", limit: Self.maximumSocketTableBytes)
+        else { return nil }
+        let links: Set<String> = Set(descriptors.map { Disk.linkTarget("/proc/\(pid)/fd/\($0)") })
+        return table.split(separator: "\n").compactMap { (line: Substring) -> String? in
+            // The last two of eight columns are the inode and the path.
+            let columns: [Substring] = line.split(separator: " ", maxSplits: 7)
+            return columns.count == 8 && links.contains("socket:[\(columns[6])]") ? String(columns[7]) : nil
+        }
+    }
+
     /// The time to wait before SIGKILL, which leaves only the socket file behind. A shim normally exits in
     /// milliseconds.
     private static let grace = Duration.seconds(1)
@@ -114,6 +149,12 @@ extension ContainerRuntime {
         }
     }
 
+    /// Leaves out the servers that other containers depend on.
+    private func unshared(_ shims: [ShimProcess]) async throws -> [ShimProcess] {
+        guard !shims.isEmpty else { return [] }
+        return try await blocking { shims.filter { $0.role == .passing || !$0.isShared() } }
+    }
+
     /// The owner of the bundle that a shim works in.
     func bundle(of shim: ShimProcess) async throws -> ShimProcess.Bundle {
         try await blocking { shim.bundle() }
@@ -130,8 +171,9 @@ extension ContainerRuntime {
         while true {
             let shims = try await shims()
             let tasks = try await taskProcesses()
+            let suspects: [ShimProcess] = shims.filter { $0.role == .passing || tasks[$0.container] == nil }
             var astray: [ShimProcess] = []
-            for shim in shims where shim.role == .passing || tasks[shim.container] == nil {
+            for shim in try await unshared(suspects) {
                 if try await bundle(of: shim) != .others { astray.append(shim) }
             }
             guard !astray.isEmpty else { return }
@@ -147,12 +189,12 @@ extension ContainerRuntime {
         }
     }
 
-    /// Stops a container's shim if it has no task. See ``ShimProcess``.
+    /// Stops a container's shim if it has no task, and no other container shares it. See ``ShimProcess``.
     func endOrphanedShim(_ id: String) async throws {
         let clock = ContinuousClock()
         let deadline = clock.now + Self.pendingWorkLimit
         while clock.now < deadline {
-            let shims = try await shims().filter { $0.container == id }
+            let shims = try await unshared(shims().filter { $0.container == id })
             guard !shims.isEmpty else { return }
             if shims.contains(where: { $0.role == .passing }) {
                 try await clock.sleep(for: Self.pendingWorkInterval)

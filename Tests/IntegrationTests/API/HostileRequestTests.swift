@@ -2,7 +2,10 @@ import FoundationEssentials
 import NIOCore
 import StellarAPI
 import StellarRPC
+import StellarRPCProtobuf
 import StellarTestKit
+import SwiftProtobuf
+import Synchronization
 import Testing
 
 /// No request may crash the daemon or make it use excessive memory.
@@ -104,6 +107,61 @@ struct HostileRequestTests {
             try await eventually("it gives back the memory", within: .seconds(120)) {
                 try daemon.kilobytes("VmRSS") < before + 50_000
             }
+        }
+    }
+
+    private final class Flood: Sendable {
+        let stalledCalls = Mutex(0)
+        let sentChunks = Mutex(0)
+    }
+
+    /// Sends endless input to a command that reads enough of it for the largest window, and then stops reading.
+    private func stall(_ client: APIClient, in flood: Flood) async throws {
+        let script = "head -c 8388608 > /dev/null; echo stalled; exec sleep 1000"
+        try await client.replicas.exec { call in
+            var start = ReplicaExecStart()
+            start.name = "blog"
+            start.command = ["sh", "-c", script]
+            start.input = true
+            try await call.send(.with { $0.start = start })
+            async let _: Void = {
+                let chunk = ReplicaExecRequest.with { $0.input = Data(count: 32 << 10) }
+                while (try? await call.send(chunk)) != nil { flood.sentChunks.withLock { $0 += 1 } }
+            }()
+            for try await response in call.responses where !response.output.isEmpty {
+                flood.stalledCalls.withLock { $0 += 1 }
+            }
+        }
+    }
+
+    /// If each call had the largest window, they would hold twice the limit.
+    @Test func stalledBulkCallsStayWithinMemoryLimit() async throws {
+        try await with { host, client, _ in
+            let app = serverApp("blog", try await host.push("busybox", .busybox()), replicas: 1)
+            try await host.sctl("apps", "create", "-f", host.file("blog.json", app))
+            let daemon = try #require(host.daemon)
+            let before = try daemon.kilobytes("VmHWM")
+            let clients = (0..<8).map { _ in RPCClient(address: client.address) }
+            let (flood, calls) = (Flood(), 32)
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for index in 0..<calls {
+                    group.addTask { try await stall(APIClient(clients[index % clients.count]), in: flood) }
+                }
+                try await eventually("every command stops reading", within: .seconds(300)) {
+                    flood.stalledCalls.withLock { $0 } >= calls
+                }
+                var previous = 0
+                try await eventually("the windows are full", every: .milliseconds(250)) {
+                    let sent = flood.sentChunks.withLock { $0 }
+                    defer { previous = sent }
+                    return sent == previous
+                }
+                try await expectValue(host.sctl("ls")) { $0.contains("blog") }
+                group.cancelAll()
+            }
+            for client in clients { await client.close() }
+            let limit = RPCServerLimits().maxTotalBufferedBytes
+            try expectOrder(daemon.kilobytes("VmHWM") - before, <, limit / 1024, "in kilobytes")
         }
     }
 

@@ -74,6 +74,10 @@ struct ReplicaStreamTests {
         }
         try await expectEqual(first.sctl("logs", "-n", "1", ids[0], ids[1]).split(separator: "\n").count, 2)
         try await expectEqual(first.sctl("logs", "--grep", "^t.o$", ids[1]), "two\n")
+        for node in [first, second] {
+            try await expectEqual(node.sctl("logs", "--grep", "(?i)THREE", ids[1]), "three\n")
+            try await expectEqual(node.sctl("logs", "--grep", "one|three", "-n1", "--no-log-prefix", "talk"), "three\n")
+        }
         try await expectEqual(first.sctl("logs", "--until", "2020-01-01", "talk"), "")
         let json = try await second.sctl("-o", "json", "logs", "-n", "1", ids[0])
         #expect(json.contains(#""text":"three""#) && json.contains(#""stream":"stdout""#), "\(json)")

@@ -15,7 +15,7 @@ struct ViewRoleTests {
         return """
             {"name": "bank", "labels": ["a=MARK-app-label"], "services": [
                 {"name": "web", \(common), "labels": ["b=MARK-label"],
-                 "process": {"args": ["sh", "-c", "echo pw=$PW; exec httpd -f -h /etc", "MARK-command"],
+                 "process": {"args": ["sh", "-c", "echo starting; echo pw=$PW; exec httpd -f -h /etc", "MARK-command"],
                     "env": ["PW=secret://pw", "DSN=MARK-env"]},
                  "files": [{"destination": "/conf", "content": "MARK-file"}],
                  "volumes": [{"name": "data", "destination": "/data"}],
@@ -66,6 +66,9 @@ struct ViewRoleTests {
         #expect(step.output.contains("pw=(secret)"), "\(step)")
         let search = try await node.inside(sctl + ["logs", "bank", "--grep", "MARK"])
         #expect(search.output.isEmpty)
+        // A search of the files would not find this line.
+        let masked = try await node.inside(sctl + ["logs", "bank.web.0", "--grep", #"pw=\(secret\)"#])
+        #expect(masked.output == "pw=(secret)\n", "\(masked)")
         let plain = try await node.sctl("logs", "bank")
         #expect(plain.contains("pw=MARK-secret") && !plain.contains("MARK-quiet"))
 
@@ -166,6 +169,14 @@ struct ViewRoleTests {
             responses.append(try await get(String(path).replacing("{name}", with: "bank"), from: node, token: token))
         }
         #expect(responses.contains { $0.contains("pre_start step 1") })
+        let logs = "/v1/apps/bank.web.0/logs?contains=secret"
+        try await expectValue(get("\(logs)&since=2020-01-01T00:00:00Z", from: node, token: token)) {
+            $0.contains("pw=(secret)") && !$0.contains("starting")
+        }
+        try await expectValue(get("\(logs)&until=2020-01-01T00:00:00Z", from: node, token: token)) {
+            !$0.contains("pw=")
+        }
+        try await expectValue(get("\(logs)&since=today", from: node, token: token)) { $0.contains("since must be") }
         return responses
     }
 

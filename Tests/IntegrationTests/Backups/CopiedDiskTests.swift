@@ -79,7 +79,10 @@ struct CopiedDiskTests {
             try await peer.start(approvedBy: real)
             _ = try await real.sees([(real, "alive"), (peer, "alive")])
             try await eventually("the stores have synced") {
-                try await real.storedKeys().contains { $0.hasPrefix("disk-marks/\(peer.name)/") }
+                // A disk that knows no other machine has nobody to ask whether it is a copy.
+                let keys = try await real.storedKeys()
+                return keys.contains("capacity/\(peer.name)")
+                    && keys.contains { $0.hasPrefix("disk-marks/\(peer.name)/") }
             }
             let snapshot = "\(cluster.directory)/snapshot"
             try await real.copyDisk(to: snapshot)

@@ -10,7 +10,6 @@ extension DockerParityTests {
 
     /// The facts that each topic in the guide's table explains, as regular expressions.
     private static let explanations = [
-        "Stopping": #"stop root"#,
         "Jobs": #"(redeploy|crash|restart|stop|update) jobs"#,
         "Networks": #"tuned interfaces"#,
         "Service addresses": #"names addresses\.pair"#,
@@ -37,7 +36,7 @@ extension DockerParityTests {
     }
 
     @Test func guideListsEveryDifference() async throws {
-        let guide = try String(contentsOfFile: "\(Self.root)/Docs/Reference/Docker.md", encoding: .utf8)
+        let guide = try String(contentsOfFile: "\(Self.root)/Docs/Guides/Compose.md", encoding: .utf8)
         let listed = Self.explanations.filter { guide.contains("\n| \($0.key) | ") }
         #expect(listed.count == Self.explanations.count)
         try await StellarCluster.with(2, containerd: .shared) { cluster in

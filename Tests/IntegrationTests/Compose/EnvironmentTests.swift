@@ -126,6 +126,26 @@ struct EnvironmentTests {
         }
     }
 
+    @Test func anImageWithoutARecordIsPromotedOnlyIfItsBuildHasNoSettings() async throws {
+        try await Self.withProject { run in
+            _ = try await run(
+                #"""
+                printf 'KEY=staging\nPORT=8081\n' >.env.staging; printf 'KEY=production\nPORT=8080\n' >.env.production
+                sctl deploy --yes --environment staging
+                promote='deploy --yes --environment production --promote staging'
+                build() { sed -i "/^    build:/d; s/^  web:/&\n    build: {context: ., $1}/" compose.yaml; }
+                echo 'FROM scratch' >Dockerfile; build 'args: [KEY, SAME=1]'
+                refused 'staging has no record of the settings that it was built with: args.KEY, args.SAME.' $promote
+                refused 'args.KEY, args.SAME.' $promote --dry-run
+                build 'labels: [a]'; echo 'services: {web: {build: {target: live}}}' >compose.production.yaml
+                refused 'built with: target.' $promote
+                test "$(sctl ls -o name)" = site-staging
+                rm compose.production.yaml .env.staging; sctl $promote; serves 8080 'one production'
+                """#
+            )
+        }
+    }
+
     @Test(.tags(.checksData)) func volumesAndSecretsGoToTheTrashAndComeBackTogether() async throws {
         try await StellarCluster.withBusybox { _, node, busybox in
             try await node.writeCompose(

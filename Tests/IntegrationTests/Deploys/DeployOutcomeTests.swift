@@ -145,6 +145,9 @@ struct DeployOutcomeTests {
                 slow.status == 0 && slow.errors.contains("Deployed web.main: https://web.test (HTTP 200)"),
                 "\(slow)"
             )
+            // A busy machine may need the whole watch for the requests, but a name without a DNS record is never live.
+            let live = slow.errors.split(separator: "\n").filter { $0.hasPrefix("web is live after") }
+            #expect(live.count <= 1 && live.allSatisfy { $0.contains("s: https://web.test (watching") }, "\(slow)")
             #expect(slow.errors.contains("warning: cannot resolve no-such-name.example.org."), "\(slow)")
 
             let local = try await deploy(

@@ -45,8 +45,12 @@ struct BuiltCodeTests {
               secrets: [token]
               ssh: [default=key]
               network: host
+              cache_from: ["127.0.0.1:1/missing:cache"]
+              shm_size: 8m
+              ulimits: {nofile: 321}
               dockerfile_inline: |
                 FROM parent
+                RUN ["/busybox", "sh", "-c", "test $$(ulimit -n) = 321"]
                 RUN --mount=type=secret,id=token --mount=type=ssh --mount=type=bind,from=extra,target=/e \
                   ["/busybox", "sh", "-c", "test -S \"$$SSH_AUTH_SOCK\" && /busybox cat /run/secrets/token /e/n > /version"]
         secrets: {token: {environment: NAME}}

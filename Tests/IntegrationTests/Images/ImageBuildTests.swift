@@ -31,6 +31,31 @@ struct ImageBuildTests {
         printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' ~ ~ > ~/storage.conf
         """#
 
+    /// The build reads `.env`, as Vite does, and the page shows what it has found.
+    @Test(.tags(.full)) func eachEnvironmentServesItsOwnBuild() async throws {
+        try await StellarCluster.withBusybox { _, node, _ in
+            try await node.inProject(
+                #"""
+                exec 2>&1; set -x; export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=~/storage.conf
+                printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/graph"\nrunroot = "%s/run"\n' ~ ~ > ~/storage.conf
+                cp /bin/busybox .; printf 'FROM scratch\nCOPY . /\nARG TAG\nCMD ["/busybox", "httpd", "-f"]\n' >Dockerfile
+                echo 'services: {web: {build: {args: [TAG]}, ports: ["$PORT:80"], stop_signal: KILL,
+                  x-stellar: {update: {min_healthy_time: 0s}}}}' >compose.yaml
+                echo PORT=8000 >.env; echo PORT=8081 >.env.staging; echo PORT=8080 >.env.production
+                promote='sctl deploy --yes --environment production --promote staging'
+                TAG=shell sctl deploy --yes --environment staging 2>&1 | grep -F -e '--allow env-in-build'
+                test $(curl -s -o /dev/null -w '%{http_code}' localhost:8081/.env) = 404
+                $promote 2>&1 | grep -F 'other settings: args.TAG.'
+                TAG=shell $promote; curl -fsS localhost:8080/Dockerfile
+                sctl deploy --environment staging --allow env-in-build; test $(curl -fsS localhost:8081/.env) = PORT=8081
+                $promote 2>&1 | grep -F 'other settings: .env.'
+                echo A=1 >>.env.staging; sctl deploy --environment staging; curl -fsS localhost:8081/.env | grep A=1
+                test $(curl -s -o /dev/null -w '%{http_code}' localhost:8081/.env.production) = 404; test $(cat .env) = PORT=8000
+                """#
+            )
+        }
+    }
+
     /// The laptop is not a node, and no registry has the image.
     @Test func projectIsBuiltAndServedWithoutRegistry() async throws {
         try await StellarCluster.with(4, containerd: .each) { cluster in

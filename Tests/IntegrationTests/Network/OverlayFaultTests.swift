@@ -166,8 +166,7 @@ struct OverlayFaultTests {
         try await eventually("the leftovers are as before") { try await state() == before }
     }
 
-    /// A stopped daemon deliberately leaves its bridge, rules and routes. The commands in `Docs/Concepts/Networking.md`
-    /// remove them.
+    /// A stopped daemon deliberately leaves its bridge, rules and routes. These commands remove them.
     private func isRemoved(_ node: StellarCluster.Node) async throws {
         let before = try await node.leftovers()
         await expectEqual(node.stop(), 0)

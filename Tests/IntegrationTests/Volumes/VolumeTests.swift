@@ -131,13 +131,43 @@ struct VolumeTests {
             let other = try #require(cluster.nodes.first { $0 !== home })
             let script = """
                 set -e
-                for _ in 1 2 3 4 5 6; do \(home.client) volumes copy shop.main --to \(other.name); done > /dev/null &
+                for _ in 1 2 3 4 5 6; do
+                    touch \(home.dataDirectory)/volumes/shop.data/data/changed
+                    \(home.client) volumes copy shop.main --to \(other.name)
+                done > /dev/null &
                 while kill -0 $! 2> /dev/null; do \(home.client) exec shop.main -- touch /data/busy < /dev/null; done
                 wait $!
                 """
             try await ChildProcess.check("bash", ["-c", script])
             let primary = try await home.sctl("volumes", "list").split(separator: "\n").first { $0.contains("primary") }
             #expect(primary?.split(separator: " ").dropLast().last?.hasSuffix("s") == true, "the last freeze is listed")
+        }
+    }
+
+    @Test func anUnchangedCopyIsRenewedAndADamagedOneRepaired() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let (home, other) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.form()
+            try await home.sctl("volumes", "create", "shop.data", "--node", home.name)
+            let copy = "\(other.dataDirectory)/volumes/shop.data"
+            func shell(_ script: String) async throws -> String { try await ChildProcess.check("sh", ["-ec", script]) }
+            /// Returns the steps that the copy reports.
+            func refresh() async throws -> String {
+                try await shell("\(home.client) volumes copy shop.data --to \(other.name) 2>&1")
+            }
+            // The change is large enough for the link to be measured.
+            let table = "\(home.dataDirectory)/volumes/shop.data/data/table"
+            _ = try await shell("yes row | head -c 65M > \(table)")
+            try await expectValue(refresh()) { $0.contains("copying") && !$0.contains("last changes") }
+            let status = try await shell("cat \(copy)/volume.json")
+            try await expectValue(refresh()) { !$0.contains("copying") }
+            try await expectNotEqual(shell("cat \(copy)/volume.json"), status)
+
+            for change in ["rm \(copy)/data/table", "echo more >> \(table)"] {
+                _ = try await shell(change)
+                try await expectValue(refresh()) { $0.contains("copying") }
+                _ = try await shell("cmp \(table) \(copy)/data/table")
+            }
         }
     }
 

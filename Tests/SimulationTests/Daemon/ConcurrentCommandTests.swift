@@ -1,5 +1,6 @@
 import SimulatedGossip
 import StellarCore
+import StellarPlanning
 import StellarTestKit
 import Testing
 
@@ -106,7 +107,9 @@ import Testing
             Self.run(test, in: cluster)
             cluster.run(for: .seconds(180))
             let store = cluster.lives[1]?.daemon?.store
-            let versions = cluster.hosts.flatMap(\.containers.values).compactMap { $0.service.secretVersions["key"] }
+            let versions = cluster.hosts.flatMap { host in
+                host.running.compactMap { host.containers[$0]?.service.secretVersions["key"] }
+            }
             let secrets = versions.map { store?.secret("key", version: $0, of: "shop")?.bytes }
             let lost = Self.snapshot(of: cluster)?.lostDeploys.flatMap {
                 $0.release.app.service(named: "web")?.process.args ?? []

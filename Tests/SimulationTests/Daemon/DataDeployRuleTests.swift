@@ -1,6 +1,7 @@
 import SeededRandom
 import SimulatedGossip
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarTestKit
 import Testing
@@ -326,6 +327,24 @@ struct DataDeployRuleTests {
             test.expect(test.programs, [])
             test.run(.deploy(shop(3), extent: DeployExtent(startsStopped: true)))
             test.expect(test.programs, ["agent 3", "agent 3", "agent 3", "app 3", "app 3"])
+        }
+    }
+
+    @Test func repeatingAStoppedDeployLeavesTheWorkingReplicaAlone() async throws {
+        @Sendable func shop(_ version: Int, _ behaviour: Behaviour = .works) -> App {
+            var app = Self.service("app", version, behaviour, volume: true)
+            app.replicas = 2
+            app.volumes[0].scope = .replica
+            app.update.minHealthyTime = .seconds(5)
+            return Self.shop(app)
+        }
+        try await Self.with(shop(1)) { test in
+            for _ in 0..<3 {
+                test.deploy(shop(2, .crashes), refusal: "shop.app.1 failed")
+                test.wait(10)
+                test.expect(test.starts.filter { $0.id.replica == 0 }.map { $0.process.args[1] }, ["1"])
+                test.expect(test.programs.first, "app 1")
+            }
         }
     }
 

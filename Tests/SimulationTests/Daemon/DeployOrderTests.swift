@@ -1,6 +1,7 @@
 import SimulatedGossip
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarTestKit
 import Synchronization
@@ -47,7 +48,7 @@ struct DeployOrderTests {
             test.run(.stop("shop"))
             test.run(.start("shop"))
             test.run { try await $0.restarts.restart("shop") { _ in } }
-            test.run { try await $0.commands.run($0.commands.rollbackCommand(for: "shop", to: "")) { _ in } }
+            test.run { try await $0.commands.run($0.rollbacks.command(for: "shop", to: "")) { _ in } }
             test.wait(20)
             test.expect(test.started.filter { $0.hasPrefix("migrate") }, ["migrate 1", "migrate 2"])
             test.expect(test.programs, ["db 1", "web 1", "web 1", "worker 1"])
@@ -62,7 +63,7 @@ struct DeployOrderTests {
             test.deploy(broken, refusal: "exited with status 3")
             test.wait(60)
             test.run(refusal: "a rollback would skip") {
-                _ = try await $0.commands.rollbackCommand(for: "shop", to: "2")
+                _ = try await $0.rollbacks.command(for: "shop", to: "2")
             }
             test.expect(test.started, before + ["migrate 2"])
             test.expect(test.programs, ["db 1", "web 1", "web 1", "worker 1"])
@@ -196,7 +197,9 @@ struct DeployOrderTests {
             let states = Mutex<[SlotState]>([])
             test.cluster.after(3_000_000_000) { test.cluster.pause(2, for: .seconds(60)) }
             test.run(refusal: "rolled back") { apps in
-                try await apps.create(broken) { event in states.withLock { $0.append(event.state) } }
+                try await apps.create(broken) { event in
+                    if let state = event.ofReplica?.state { states.withLock { $0.append(state) } }
+                }
             }
             test.expect(states.withLock { $0.contains(.failed) }, true)
         }

@@ -1,6 +1,7 @@
 import SeededRandom
 import SimulatedGossip
 import StellarCore
+import StellarPlanning
 import StellarTestKit
 import Synchronization
 import Testing

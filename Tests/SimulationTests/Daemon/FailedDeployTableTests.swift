@@ -2,12 +2,14 @@ import StellarAPI
 import StellarAgent
 import StellarBackup
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarTestKit
 import SwiftProtobuf
 import Testing
 
 @testable import StellarOrchestrator
+@testable import StellarProxy
 @testable import StellarSimulator
 
 /// What a broken deploy and the next command do to visitors and data. Version 1 works, 2 is broken, and 3 is the fix.

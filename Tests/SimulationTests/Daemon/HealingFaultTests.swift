@@ -1,4 +1,6 @@
 import StellarCore
+import StellarPlanning
+import StellarSystem
 import StellarTestKit
 import Testing
 

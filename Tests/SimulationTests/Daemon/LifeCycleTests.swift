@@ -1,6 +1,6 @@
 import SimulatedGossip
 import StellarCore
-import StellarState
+import StellarPlanning
 import StellarTestKit
 import Testing
 

@@ -1,5 +1,6 @@
 import SimulatedGossip
 import StellarCore
+import StellarPlanning
 import StellarStore
 import StellarTestKit
 import Testing

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarTestKit
 import SwiftProtobuf

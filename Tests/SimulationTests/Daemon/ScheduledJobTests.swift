@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarTestKit
 import Testing

@@ -1,6 +1,7 @@
 import SimulatedGossip
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarTestKit
@@ -121,6 +122,19 @@ import Testing
             try shops.run { try await $0.volumes.delete("shop.data", on: nil) }
             let outcome = try shops.run { try await $0.volumes.undelete("shop", item: nil, isConfirmed: false) }
             shops.expect(outcome.volumes == [DatabaseCluster.volume] && shops.rows(of: "shop.data", on: 0) == [3])
+        }
+    }
+
+    @Test func undeletingAnAppWhoseVolumesExistAgainGivesOneAdviceForAll() async throws {
+        try await Shops.with { shops in
+            for name in ["other.a", "other.b"] {
+                try shops.run { try await $0.volumes.create(name, on: "n0") }
+                try shops.run { try await $0.volumes.delete(name, on: nil) }
+                try shops.run { try await $0.volumes.create(name, on: "n0") }
+            }
+            shops.expectRefusal("2 volumes exist again. To replace them") {
+                _ = try shops.run { try await $0.volumes.undelete("other", item: nil, isConfirmed: false) }
+            }
         }
     }
 
@@ -300,7 +314,7 @@ private final class Shops: @unchecked Sendable {  // why: one thread runs a simu
 
     /// The commands that `sctl ps` suggests for a volume.
     func advice(on name: String) throws -> [String] {
-        let problem = try run { try await $0.volumes.report(named: name).problem(now: 0) }
+        let problem = try run { try await $0.volumes.finder.report(named: name).problem(now: 0) }
         return Remedy.all(in: problem ?? "").map { $0.arguments.joined(separator: " ") }
     }
 

@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 import StellarTestKit
 import Testing
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import Testing
 
@@ -12,7 +13,7 @@ struct VolumeSafetyTests {
             let cases = [(Requester.admin, "failed: nas.example"), (.restricted, "failed (an admin can see why")]
             for (requester, text) in cases {
                 test.run(refusal: text) { apps in
-                    apps.context.backUpApps { _, _ in throw StellarError(.unavailable, "nas.example is down") }
+                    apps.context.backUpApps { throw StellarError(.unavailable, "nas.example is down") }
                     _ = try await apps.context.make(.requested, of: "shop", running: nil, for: requester) { _ in }
                 }
             }
@@ -316,7 +317,11 @@ struct VolumeSafetyTests {
             test.wait(30)
             // Only a delete that races with a start gets past the check that the volume is unused.
             test.run {
-                try await $0.volumes.perform(.delete(isPermanent: false), [#require(VolumeID("shop.data"))], on: "n0") {
+                try await $0.volumes.dispatcher.perform(
+                    .delete(isPermanent: false),
+                    [#require(VolumeID("shop.data"))],
+                    on: "n0"
+                ) {
                     _ in
                 }
             }

@@ -1,4 +1,5 @@
 import StellarRPC
+import SwiftProtobuf
 import Testing
 
 @testable import StellarAPI
@@ -32,7 +33,30 @@ import Testing
         )
     }
 
-    /// Every public method must be listed in `MethodAccess`. Otherwise, only nodes could call it.
+    @Test func everyMethodHasOneRow() {
+        #expect(MethodRule.all.map(\.method.path).sorted() == APISchema.shared.requests.keys.sorted())
+    }
+
+    @Test func onlyNodesCanCallAMethodWithoutARow() {
+        #expect(MethodAccess.needed(for: RPCMethod(StellarMethods.Volumes.serviceName, "Unknown")) == .role(.node))
+    }
+
+    /// A row that expected another message would log no subject, and refuse limited logins.
+    @Test func rowsReadTheRequestsOfTheirMethods() throws {
+        let schema = APISchema.shared
+        for rule in MethodRule.all {
+            let request = try #require(schema.requests[rule.method.path])
+            let start = schema.messages[request]?.values.first { $0.name == "start" }?.type
+            var types = [rule.subject?.requestType]
+            if case .named(let names) = rule.scope { types.append(names.requestType) }
+            if case .subject = rule.scope { #expect(rule.subject != nil, "\(rule.method)") }
+            for case let type? in types {
+                let name = type.protoMessageName
+                #expect(name == request || name == start, "\(rule.method)")
+            }
+        }
+    }
+
     @Test func everyMethodOfTheAPIHasARole() {
         for path in APISchema.shared.requests.keys.sorted() {
             guard let method = RPCMethod(path: path) else {
@@ -56,7 +80,9 @@ import Testing
         #expect(identity.covers(app: "shop"))
         identity.apps = ["shop-*", "blog"]
         #expect(AccessIdentity(uri: identity.uri) == identity)
-        #expect(["shop-eu", "blog", "shop", "blog2", "", "blog\0x"].filter(identity.covers) == ["shop-eu", "blog"])
+        #expect(
+            ["shop-eu", "blog", "shop", "blog2", "", "blog\0x"].filter(identity.covers(app:)) == ["shop-eu", "blog"]
+        )
         for uri in ["deploy/ci/", "deploy/ci/%", "deploy/ci/[a]", "admin/a/shop"] {
             #expect(AccessIdentity(uri: "stellar://c/" + uri) == nil)
         }

@@ -23,7 +23,7 @@ struct AcceptedAdviceTests {
         ("Parts/HostPaths.swift", "--as", ["backups restore node:/path"]),
         ("Backups/RestorePrompt.swift", nil, restores), ("StellarBackup/Restore/", nil, restores),
         ("StellarBackup/Host/", nil, restores),
-        ("Volumes/VolumeCommands.swift", nil, ["promote", "reset", "undelete"].map { "volumes \($0) shop.data" }),
+        ("VolumeCommands+Primaries.swift", nil, ["promote", "reset", "undelete"].map { "volumes \($0) shop.data" }),
         ("Volumes/VolumeCommands+Purge.swift", nil, ["volumes delete shop.data --purge"]),
         ("Volumes/VolumeCommands+Archives.swift", nil, ["volumes export shop.data", "volumes import shop.data"]),
         ("Volumes/DesiredApp+VolumeChecks.swift", nil, ["deploy", "rollback shop"]),

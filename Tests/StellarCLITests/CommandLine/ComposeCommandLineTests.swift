@@ -34,7 +34,7 @@ struct ComposeCommandLineTests {
     @Test(arguments: [
         ("--env-file qa.env rm -f web", ["sctl rm does not support -f", "sctl --env-file qa.env rm --yes"]),
         ("--context b -p qa kill web", ["sctl --context b -p qa stop web", "sctl --context b -p qa exec web"]),
-        ("-p qa up -V", ["sctl up does not support -V", "sctl -p qa rm --volumes"]),
+        ("-p qa build web", ["sctl -p qa up -d --build web", "sctl -p qa run --build web"]),
     ])
     func adviceForAComposeCommandStaysInTheProject(line: String, expected: [String]) async {
         let transcript = Transcript()
@@ -63,9 +63,9 @@ struct ComposeCommandLineTests {
     func leavesAlone(line: String) throws { try expectEqual(translate(line).joined(separator: " "), line) }
 
     @Test(arguments: [
-        ("up -dV", "sctl rm --volumes"),
         ("deploy --pull web --pull=db", "--pull web,db"),
-        ("pull db", "sctl up -d --pull always db"), ("run -e A=1 --build web", "sctl up -d --build"),
+        ("pull db", "sctl up -d --pull always db"),
+        ("run -e A=1 --build web", "--build needs a service of this directory"),
     ])
     func refuses(line: String, advice: String) async {
         let transcript = Transcript()

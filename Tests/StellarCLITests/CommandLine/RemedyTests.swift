@@ -5,17 +5,23 @@ import StellarRPCProtobuf
 import StellarTestKit
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 struct RemedyTests {
     @Test func anErrorHasEachRemedyOnItsOwnLine() {
         let failure = Failure(
-            "the disk is full. It has 1.5 GB. To free it: sctl images prune. To go on anyway, add --yes"
+            "the disk is full. It has 1.5 GB. To free it: \(Remedy("images", "prune")). To go on anyway, add --yes"
         )
         #expect(
-            failure.text
+            RemedyRenderer().render(failure.text)
                 == "Error: the disk is full. It has 1.5 GB.\nTo free it: sctl images prune\nTo go on anyway, add --yes"
         )
+    }
+
+    @Test func textThatOnlyResemblesARemedyStartsNoLine() {
+        let message = "the step printed: done. Next: sctl rm shop. Bye"
+        #expect(Failure(message).text == "Error: \(message)")
     }
 
     @Test(arguments: [
@@ -33,6 +39,14 @@ struct RemedyTests {
         let remedy = Remedy(arguments: advice.split(separator: " ").map(String.init))
         let text = RemedyRenderer(cluster: leading.cluster, project: leading.project).render("only sctl ps: \(remedy).")
         #expect(text == "only sctl ps: sctl \(added)\(advice).")
+    }
+
+    @Test func aRefusedLoginIsNotAdvisedToGrantAnother() {
+        let message = "\(Remedy("access", "grant", "NAME")); \(Remedy("ps"))"
+        var renderer = RemedyRenderer(cluster: ["--context", "b"])
+        #expect(renderer.render(message) == "sctl --context b access grant NAME; sctl --context b ps")
+        renderer.isLoginRefused = true
+        #expect(renderer.render(message) == "sctl access grant NAME; sctl --context b ps")
     }
 
     @Test func messagesAreRenderedAndDataIsNot() {

@@ -6,6 +6,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 /// Tests saved contexts and SSH connections.
@@ -30,7 +31,7 @@ struct ContextTests {
         ("unix:///run/stellar/stellar.sock", false, "sctl login"), ("unix:///run/stellar/stellar.sock", true, "sudo"),
     ])
     func adviceFitsTheMachine(address: String, isNode: Bool, expected: String) {
-        let advice = Failure.connectionAdvice(for: address, needsSudo: isNode, isNode: isNode)
+        let advice = ConnectionAdvice.text(forDaemonAt: address, needsSudo: isNode, isNode: isNode)
         #expect(advice.contains(expected) && !advice.contains("stellar server"))
     }
 

@@ -7,6 +7,7 @@ import SwiftProtobuf
 import Synchronization
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("apps create against a server", .timeLimit(.minutes(10)))

@@ -8,6 +8,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 /// Tests which numbers of replicas a deploy asks to replace earlier scaling.

@@ -6,6 +6,8 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
+
 /// Runs `sctl deploy` against a web server with hostile build contexts, and a builder that lists the files that it gets.
 @Suite(.requires(.busybox, .program("curl")), .timeLimit(.minutes(5)))
 struct UntrustedProjectTests {

@@ -7,6 +7,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("Verbs against a server", .timeLimit(.minutes(10)))
@@ -90,7 +91,7 @@ struct VerbTests {
             do {
                 _ = try await verb.withClient(limit: .milliseconds(20)) { try await $0.cluster.health() }
                 Issue.record("there was no answer to return")
-            } catch let error as RPCError {
+            } catch let error as StellarError {
                 #expect(SctlExit(error.code) == .timedOut)
             }
         }

@@ -1,7 +1,6 @@
 import FoundationEssentials
 import StellarAPI
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 import Testing
 
@@ -103,7 +102,7 @@ struct JSONMessageTests {
 
     @Test("An error has its code and the exit status")
     func failure() {
-        let failure = Failure(RPCError(.notFound, "application x not found"))
+        let failure = Failure(StellarError(.notFound, "application x not found"))
         let text =
             #"{"message":"applicationxnotfound","code":5,"notes":[],"exit_code":4}"#
         #expect(JSONNode(failure.json).text(indented: false).filter { $0 != " " } == text)

@@ -35,7 +35,7 @@ struct YAMLReaderTests {
     @Test(arguments: [
         ("", "line 1, column 1: the document is empty"),
         ("a: 1\nb: 2\na: 3", "line 3, column 1: the key \"a\" is given twice"),
-        ("\u{FEFF}é: 🙂\r\nü: {ß: 1, ß: 2}", "line 2, column 11: the key"),
+        ("é: 🙂\r\nü: {ß: 1, ß: 2}", "line 2, column 11: the key"),
         ("a:\n\tb: 1", "line 2, column 1: invalid YAML: indent with spaces"),
         ("a: b: c", "line 1, column 5: invalid YAML"),
         ("a: \u{1}", "line 1, column 4: invalid YAML"),

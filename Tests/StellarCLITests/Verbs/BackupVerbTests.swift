@@ -5,6 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 struct BackupVerbTests {

@@ -5,6 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("cluster quarantine", .timeLimit(.minutes(10)))

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import StellarTestKit
 import Testing

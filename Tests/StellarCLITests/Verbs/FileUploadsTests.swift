@@ -8,7 +8,11 @@ import Testing
 
 @Suite struct FileUploadsTests {
     /// Runs `script` in a new project directory, and resolves an app that has these sources.
-    private func uploads(of sources: [String], after script: String) async throws -> (FileUploads, [ServiceFile]) {
+    private func uploads(
+        of sources: [String],
+        after script: String,
+        keepsLinks: Bool = false
+    ) async throws -> (FileUploads, [ServiceFile]) {
         try await TemporaryDirectory.with { directory in
             try await ChildProcess.check(
                 "sh",
@@ -20,7 +24,8 @@ import Testing
             let uploads = FileUploads(
                 resolving: &document,
                 in: "\(directory)/p",
-                reader: ProjectReader(allowing: ["\(directory)/p"])
+                reader: ProjectReader(allowing: ["\(directory)/p"]),
+                keepsLinks: keepsLinks
             )
             return (uploads, try AppSpec(document).app.services[0].files)
         }
@@ -42,6 +47,27 @@ import Testing
         #expect(result.uploads.map { Array($0) } == [tree.encoded])
         let digest = FileTree.digest(of: tree.encoded)
         #expect(files.map(\.digest) == [digest, digest])
+    }
+
+    @Test func aMountKeepsItsLinksWhereverTheyLead() async throws {
+        let script = "mkdir d; ln -s /etc/passwd d/a; ln -s ../missing d/b; ln -s . d/c; ln -s d same"
+        let (result, _) = try await uploads(of: ["same"], after: script, keepsLinks: true)
+        let links = zip(["a", "b", "c"], ["/etc/passwd", "../missing", "."]).map {
+            FileTree.Entry(name: $0, tree: .link(target: $1))
+        }
+        #expect(result.uploads.map { FileTree(encoded: Array($0)) } == [.directory(mode: 0o755, entries: links)])
+        #expect(FileTree(encoded: FileTree.link(target: "/etc").encoded) == nil)
+    }
+
+    /// Under WSL, every file of a checkout has the mode 0777.
+    @Test func aCheckoutWithoutModesGetsThoseOfGit() async throws {
+        let script = "mkdir d; touch d/plain d/script; chmod +x d/script; git init -q; git add ."
+        let (linux, _) = try await uploads(of: ["d", "d/plain"], after: script)
+        let (wsl, _) = try await uploads(
+            of: ["d", "d/plain"],
+            after: script + "; git config core.fileMode false; chmod -R 777 d"
+        )
+        #expect(wsl.uploads.count == 2 && Set(wsl.uploads) == Set(linux.uploads))
     }
 
     @Test(arguments: [

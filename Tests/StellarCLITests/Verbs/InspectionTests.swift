@@ -47,6 +47,18 @@ struct InspectionTests {
         )
     }
 
+    @Test func replicasWithDifferentImagesEachShowTheirOwn() {
+        func text(_ digests: [String]) -> String {
+            let replicas = digests.enumerated().map { number, digest in
+                Self.container("shop.db.\(number)") { ($0.imageDigest, $0.status.state) = (digest, "running") }
+            }
+            return ApplicationInspection(.with { $0.replicas = replicas }).text
+        }
+        let own = "      Image: docker.io/library/redis:alpine\n      Digest: sha256:new\n"
+        #expect(text(["sha256:old", "sha256:new"]).contains(own))
+        #expect(!text(["sha256:new", "sha256:new"]).contains("      Image:"))
+    }
+
     @Test("A stopped or completed app is not reported as incomplete")
     func atRest() {
         var app = ApplicationApp()

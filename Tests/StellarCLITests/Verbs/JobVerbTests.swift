@@ -7,6 +7,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite struct JobVerbTests {

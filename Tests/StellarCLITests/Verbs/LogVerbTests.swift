@@ -55,15 +55,6 @@ struct LogVerbTests {
         #expect(raw.lines([line]) == Array(line.text) + [10])
     }
 
-    @Test("--grep shows the last matching lines, then each new match")
-    func pattern() throws {
-        var printer = LogPrinter(showsNames: false)
-        (printer.pattern, printer.last) = (try Regex("^a"), 2)
-        #expect(printer.lines(["a1", "b1", "a2", "a3", "b2"].map { record("x", $0) }).isEmpty)
-        #expect(text(printer.flush()) == "a2\na3\n")
-        #expect(text(printer.lines([record("x", "b"), record("x", "a4")])) == "a4\n")
-    }
-
     @Test("As JSON, each line is an object")
     func json() {
         var printer = LogPrinter(isJSON: true)

@@ -5,6 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("The state of all nodes", .timeLimit(.minutes(10)))

@@ -3,6 +3,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("sctl top")

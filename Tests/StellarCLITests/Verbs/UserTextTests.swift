@@ -7,6 +7,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 struct UserTextTests {
@@ -37,8 +38,10 @@ struct UserTextTests {
         #expect(transcript.out == "a\u{FFFD}]0;b\u{FFFD}\n\tc\n")
     }
 
-    @Test(arguments: [("root@10.0.0.1", "root@10.0.0.1"), ("a$(b)@h", "'a$(b)@h'"), ("~/a b", "'~/a b'"), ("", "''")])
+    @Test(arguments: [
+        ("root@10.0.0.1", "root@10.0.0.1"), ("a=b", "a=b"), ("a$(b)@h", "'a$(b)@h'"), ("~/a b", "'~/a b'"), ("", "''"),
+    ])
     func aWordOfASuggestedCommandIsQuotedIfNecessary(word: String, expected: String) {
-        #expect(word.shellWord == expected && Remedy.shellWord(word) == expected)
+        #expect(word.shellWord == expected)
     }
 }

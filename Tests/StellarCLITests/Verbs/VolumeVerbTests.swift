@@ -5,6 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
+@testable import ClientFakes
 @testable import StellarCLI
 
 @Suite("sctl volumes, and volumes in other commands")
@@ -107,6 +108,45 @@ struct VolumeVerbTests {
             await expectEqual(prune.sctl("-a", address, "volumes", "prune", "--yes"), .ok)
             #expect(daemon.requests == ["List", "List", #"Delete: name: "shop.old""#])
             #expect(prune.error.contains("sctl volumes undelete"))
+        }
+    }
+
+    @Test func pruneDeletesAnAppsVolumesInOneCall() async throws {
+        let names = (10..<30).map { "shop.old-\($0)" }
+        let rows = names.map { row($0, .primary, .unused) }
+        try await ScriptedDaemon.with { daemon in
+            [
+                listing(rows, on: daemon),
+                daemon.unary(Methods.delete) { (request: VolumeDeleteRequest) -> VolumeOutcome in
+                    guard [request.name] + request.others == names else {
+                        throw RPCError(.internalError, "another call")
+                    }
+                    return .with { $0.volumes = names }
+                },
+            ]
+        } _: { address, _ in
+            let prune = Transcript()
+            await expectEqual(prune.sctl("-a", address, "volumes", "prune", "--yes"), .ok)
+            #expect(prune.out.split(separator: "\n").count == names.count)
+        }
+    }
+
+    @Test func pruneGoesOnAfterAFailureAndReportsInOrder() async throws {
+        let names = (10..<30).map { "shop.old-\($0)" }
+        let rows = names.map { row($0, .primary, .unused) }
+        try await ScriptedDaemon.with { daemon in
+            [
+                listing(rows, on: daemon),
+                daemon.unary(Methods.delete) { (request: VolumeDeleteRequest) -> VolumeOutcome in
+                    guard request.name != names[0] else { throw RPCError(.unavailable, "a is dead") }
+                    return outcome(request.name)
+                },
+            ]
+        } _: { address, _ in
+            let prune = Transcript()
+            await expectEqual(prune.sctl("-a", address, "volumes", "prune", "--yes"), .unavailable)
+            #expect(prune.out.split(separator: "\n").map { String($0.split(separator: " ")[1]) } == Array(names[1...]))
+            #expect(prune.error.contains("shop.old-10: a is dead"))
         }
     }
 

@@ -464,7 +464,7 @@ import Testing
         do {
             _ = try AppFile.parse(bytes)
         } catch {
-            #expect(error.errors.map(Self.place) == ["line 1, column 10"])
+            #expect(error.errors.map(Self.place) == ["line 1, column 11"])
             #expect(error.description.contains("UTF-8"))
         }
     }

@@ -10,13 +10,14 @@ import Testing
         import json, sys, jsonschema
         schema = json.load(open(sys.argv[1], encoding="utf-8"))
         jsonschema.Draft7Validator.check_schema(schema)
+        schema.pop("allOf", None)
         for text in sys.argv[2:]:
             print(json.dumps(jsonschema.Draft7Validator(schema).is_valid(json.loads(text))))
         """
 
     /// The documents that the published schema accepts.
-    private func accepted(_ documents: [String]) async throws -> [String] {
-        let schema = Checkout.path("Docs/app.schema.json")
+    private func accepted(_ documents: [String], by name: String = "app") async throws -> [String] {
+        let schema = Checkout.path("Docs/\(name).schema.json")
         let output = try await ChildProcess.check("/usr/bin/python3", ["-c", Self.validator, schema] + documents)
         let verdicts = output.split(separator: "\n")
         #expect(verdicts.count == documents.count)
@@ -48,6 +49,22 @@ import Testing
         examples += try examples.map { String(decoding: AppFile.encode(try AppFile.parse($0)), as: UTF8.self) }
         #expect(!examples.isEmpty)
         try await expectEqual(Set(examples).subtracting(accepted(examples)), [])
+    }
+
+    /// Compose's own schema is at a URL, so this leaves it out.
+    @Test(.requires(.jsonschema))
+    func theComposeSchemaChecksTheExtensions() async throws {
+        let valid = [
+            #"{"services": {"a": {"x-ports": ["a.test:80/https", {"service": "http", "port": 80}], "volumes": ["a:/a"]}}}"#,
+            #"{"x-jobs": {"a": {"triggers": {"schedule": "@daily"}, "x-stellar": {"job": {"retries": 2}}}}}"#,
+            #"{"volumes": {"a": null, "b": {"x-stellar": {"scope": "replica"}}}, "secrets": {"a": {"x-generate": true}}}"#,
+        ]
+        let invalid = [
+            #"{"services": {"a": {"x-stellar": {"replicas": 2}}}}"#,
+            #"{"x-jobs": {"a": {"triggers": {"cron": "@daily"}}}}"#,
+            #"{"volumes": {"a": {"x-stellar": {"scope": "node"}}}}"#,
+        ]
+        try await expectEqual(accepted(valid + invalid, by: "compose"), valid)
     }
 
     @Test(.requires(.jsonschema))

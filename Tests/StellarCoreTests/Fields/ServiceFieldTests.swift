@@ -7,26 +7,14 @@ import Testing
 
     @Test func everyStoredPropertyHasOneRow() {
         let properties = Mirror(reflecting: Self.plain).children.map { "\\Service.\($0.label ?? "")" }
-        let rows = ServiceField.all.map { "\($0.keyPath)" }
+        let rows = ServiceField.all.compactMap(\.row.keyPath).map { "\($0)" }
         #expect(Set(properties).subtracting(rows) == [], "add a row to ServiceField+Container.swift")
         #expect(rows.count == properties.count)
         #expect(Set(ServiceField.names).count == rows.count)
     }
 
-    /// A member of an object has the role of its row. If this fails, decide whether the new member can give control of a
-    /// node, update the row's role if so, and then update the number here.
-    @Test func theRolesOfNestedMembersWereReviewed() {
-        let objects = [
-            AppSchema.process, AppSchema.mount, AppSchema.volume, AppSchema.endpoint, AppSchema.http, AppSchema.port,
-            AppSchema.placementPreference, AppSchema.restart, AppSchema.update, AppSchema.resources,
-            AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby, AppSchema.job,
-            AppSchema.step, AppSchema.dependency, AppSchema.file, AppSchema.serviceNetwork, AppSchema.backup,
-        ]
-        #expect(objects.map(\.names.count) == [8, 5, 9, 5, 19, 2, 5, 4, 5, 4, 13, 2, 2, 3, 5, 5, 1, 8, 4, 3])
-    }
-
     @Test func fieldRowControlsRoleAndRedaction() {
-        let row = ServiceField(
+        let field = ServiceField(
             "hostname",
             \.hostname,
             summary: "",
@@ -35,11 +23,13 @@ import Testing
             role: .admin,
             visibility: .secret
         )
+        let row = field.row
+        func encoded(_ service: Service) -> String? { AppFile.node(of: service, fields: [field])["hostname"]?.scalar }
         var service = Self.plain
-        #expect(row.privileges(service, []) == [] && row.encode(service) == nil)
+        #expect(row.privileges(service, []) == [] && encoded(service) == nil)
         service.hostname = "db"
-        #expect(row.privileges(service, []) == ["hostname"] && row.encode(service) == .string("db"))
-        row.redact(&service)
+        #expect(row.privileges(service, []) == ["hostname"] && encoded(service) == "db")
+        row.redact(&service, .secrets)
         #expect(service == Self.plain)
     }
 

@@ -176,7 +176,7 @@ struct ContainerNetworkTests {
                 async let first = network.repair()
                 async let second = network.repair()
                 try await Task.sleep(for: .milliseconds(round))
-                try await network.setRules(reachable: [other], guards: NodeGuards())
+                try await network.firewall.setRules(reachable: [other], guards: NodeGuards())
                 try await expectEqual([first, second], [false, false])
             }
         }
@@ -188,7 +188,7 @@ struct ContainerNetworkTests {
             func list(afterConfining hosts: [UInt8]) async throws -> String {
                 var containers = [IPv4Address(10, 213, 0, 2): NetworkAccess(networks: ["own"])]
                 for host in hosts { containers[IPv4Address(10, 214, 0, host)] = NetworkAccess(networks: ["own"]) }
-                try await fixture.network.confine(containers, subnets: [])
+                try await fixture.network.firewall.confine(containers, subnets: [])
                 return try await ChildProcess.check("nft", ["--handle", "list table \(table)"])
             }
             // A reload would change the table's handle.
@@ -214,7 +214,7 @@ struct ContainerNetworkTests {
             try await ChildProcess.check("nft", ["list", "tables"]).contains(Self.bridgeName)
         }
         try await withNetwork { fixture in
-            try await fixture.network.confine([:], subnets: [])
+            try await fixture.network.firewall.confine([:], subnets: [])
             #expect(try await hasTables())
         }
         #expect(try await !hasTables())

@@ -188,6 +188,7 @@ import Testing
         case .finish: "finish"
         case .trailersOnly: "trailersOnly"
         case .credit: "credit"
+        case .widen: "widen"
         case .creditConnection: "creditConnection"
         case .ping(let payload): payload == ServerConnectionMachine.drainPing ? "drainPing" : "ping"
         case .announceGoAway: "announceGoAway"

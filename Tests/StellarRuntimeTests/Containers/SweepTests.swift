@@ -2,11 +2,12 @@ import FoundationEssentials
 import Glibc
 import Logging
 import StellarCore
-import StellarRuntime
 import StellarSystem
 import StellarTestKit
 import Synchronization
 import Testing
+
+@testable import StellarRuntime
 
 /// Objects that a crash, or a user of `ctr`, leaves in the namespace, on a real containerd.
 @Suite(.requires(.root, .containerd, .busybox), .serialized, .timeLimit(.minutes(5)))
@@ -64,6 +65,33 @@ struct SweepTests {
             try await shop.runtime.waitForPendingWork()
             try await expectOrder(eventually("it ends", within: .seconds(60)) { ours.status }, >=, 128)
             #expect(theirs.status == nil)
+        }
+    }
+
+    /// The shim keeps the ID of its first container.
+    @Test func aSharedShimOutlivesItsFirstContainer() async throws {
+        try await Workshop.with { shop in
+            let group = "--annotation=io.containerd.runc.v2.group=shared"
+            for id in ["first", "second"] {
+                try await shop.containerd.ctr("run", "-d", group, shop.image, id, "sleep", "1000")
+            }
+            try await shop.containerd.ctr("tasks", "rm", "--force", "first")
+            let shims = try await shop.runtime.shims()
+            #expect(shims.map(\.container) == ["first"])
+            try await shop.runtime.waitForPendingWork()
+            try await expectNil(shop.runtime.stop("first"))
+            try await expectEqual(shop.runtime.shims(), shims)
+            try await expectValue(shop.containerd.ctr("tasks", "ls")) { $0.contains("RUNNING") }
+        }
+    }
+
+    /// Other containers' bundles name other sockets.
+    @Test func aShimOfOneContainerIsNotShared() async throws {
+        try await Workshop.with { shop in
+            for id in ["first", "second"] {
+                try await shop.containerd.ctr("run", "-d", shop.image, id, "sleep", "1000")
+            }
+            try await expectEqual(shop.runtime.shims().map { $0.isShared() }, [false, false])
         }
     }
 

@@ -56,6 +56,27 @@ struct PullTests {
         }
     }
 
+    /// A push starts its second copy at that moment.
+    @Test func storedLayersAreReportedOnceBeforeTheTopOneIsUnpacked() async throws {
+        try await PullFixture.with { setting in
+            let builder = try await ImageBuilder.busybox(further: [[.init("etc/motd", .text("above\n"))]])
+            let built = try await builder.build(in: setting.directory)
+            let name = try await built.push(to: setting.registry, "team/hello")
+            let seen = Recorded<[PullProgress]>([])
+            let reports = Recorded<[(bytes: UInt64, before: [PullProgress])]>([])
+            var options = PullOptions()
+            options.didFetchLayers = { bytes in reports.update { $0.append((bytes, seen.value)) } }
+            for _ in 0..<2 {
+                try await setting.runtime.pull(name, options: options) { step in seen.update { $0.append(step) } }
+            }
+            let before = try #require(reports.value.first).before
+            let stored = before.filter { $0.kind == .layer && $0.state == .downloaded }
+            expectEqual(Set(stored.map(\.digest)), Set(built.layers))
+            expectEqual(reports.value.map(\.bytes), [UInt64(stored.map(\.total).reduce(0, +)), 0])
+            #expect(!before.contains { $0.digest == built.layers.last && $0.state == .unpacking })
+        }
+    }
+
     @Test(arguments: ImageBuilder.Compression.allCases)
     func pulledImagesWorkWithCtr(_ compression: ImageBuilder.Compression) async throws {
         try await PullFixture.with { setting in

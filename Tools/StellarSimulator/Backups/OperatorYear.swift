@@ -5,7 +5,7 @@ import StellarAgent
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
-import StellarState
+import StellarPlanning
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
@@ -155,7 +155,7 @@ final class OperatorYear {
 
     private func rollBack() throws {
         let found = try terminal.run(nil) { daemon, _ in
-            try await daemon.apps.commands.rollbackCommand(for: SimulatedShop.name, to: "")
+            try await daemon.apps.rollbacks.command(for: SimulatedShop.name, to: "")
         }
         guard case .success(let command) = found, case .rollback(let release) = command else { return }
         let version = SimulatedShop.version(of: release.app.services[0])
@@ -403,6 +403,7 @@ final class OperatorYear {
             mustSkipBackup = true
             return try attempt(restore)
         }
+        if restore == .undo, refusesEmptyDatabase(result) { return .refused }
         let answer = OperatorModel.Answer(result, hadFault: fault != nil)
         let isReversible = summary.backsUpFirst && summary.notBackedUp.isEmpty
         let hasData = restore.volume.map { state.data[$0] != nil } ?? true
@@ -432,6 +433,15 @@ final class OperatorYear {
             throw Violation(text: "no trash has the replaced rows of \(volume)")
         }
         return answer
+    }
+
+    /// If the database was lost before a restore, and the restore has prepared an empty volume for its dump, giving up would start
+    /// the app on that volume. The only way out is then to finish the restore.
+    private func refusesEmptyDatabase(_ result: Result<Void, StellarError>) -> Bool {
+        guard case .failure(let error) = result, error.message.contains("an unfinished restore has emptied") else {
+            return false
+        }
+        return shop.usesDump && models.allSatisfy { $0.held != nil && $0.state.data["data"] == nil }
     }
 
     // MARK: Comparing

@@ -4,6 +4,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarGossip
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -88,20 +89,37 @@ extension SimulatedBackupHost: BackupDisk {
     func save(
         _ statuses: [VolumeStatus],
         for task: SaveVolumes,
+        after gate: CaptureGate?,
         in session: BackupSession
     ) async throws -> [SavedVolume] {
-        let captured = try await host.step(.finalPass) { $0.disk }
-        var saved: [SavedVolume] = []
-        for status in statuses {
-            guard let rows = captured.contents(of: status.volume)?.rows else {
-                throw HostFault(description: "\(status.volume) is gone")
+        func save(_ volume: VolumeID, rows: [Int]?, after first: SnapshotSummary?) async throws -> SnapshotSummary {
+            guard let rows else { throw HostFault(description: "\(volume) is gone") }
+            let fingerprint: Int = rows.hashValue
+            if let first, first.fingerprint == fingerprint { return first }
+            var summary: SnapshotSummary
+            if let earlier = task.earlierSnapshot(of: volume, matching: fingerprint) {
+                summary = earlier
+            } else {
+                let file: String = SimulatedRepository.volumeFile
+                summary = try await session.repository.save(file: file, tags: [task.tag], progress: { _, _ in }) {
+                    try await $0(ByteBuffer(rows: rows))
+                }
             }
-            let summary = try await session.repository.save(file: "rows", tags: [task.tag], progress: { _, _ in }) {
-                try await $0(ByteBuffer(rows: rows))
-            }
-            saved.append(SavedVolume(status: status, snapshot: summary.snapshot, size: summary.size))
+            summary.fingerprint = fingerprint
+            return summary
         }
-        return saved
+        let volumes: [VolumeID] = statuses.map(\.volume)
+        var summaries: [VolumeID: SnapshotSummary] = [:]
+        if let gate {
+            for id in volumes { summaries[id] = try await save(id, rows: host.disk.contents(of: id)?.rows, after: nil) }
+            try await gate.wait()
+        }
+        let captured = try await host.step(.finalPass) { $0.disk }
+        for id in volumes {
+            let first: SnapshotSummary? = summaries[id]
+            summaries[id] = try await save(id, rows: captured.contents(of: id)?.rows, after: first)
+        }
+        return task.saved(statuses, as: summaries)
     }
 
     func shortage(for bytes: UInt64, without volumes: [VolumeID], staged tokens: [String]) -> String? {
@@ -127,7 +145,7 @@ extension SimulatedBackupHost: BackupDisk {
     ) async throws {
         host.disk.downloads[token] = [:]
         for (id, saved) in volumes.sorted(by: { $0.key < $1.key }) {
-            try await session.repository.read(file: "rows", of: saved.snapshot) { buffer in
+            try await session.repository.read(file: SimulatedRepository.volumeFile, of: saved.snapshot) { buffer in
                 try await host.step(.receiveVolume) {
                     $0.disk.staging[token, default: [:]][id] = VolumeContents(branch: 0, rows: buffer.rows)
                 }

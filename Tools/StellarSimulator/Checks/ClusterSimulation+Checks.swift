@@ -4,6 +4,7 @@ import StellarAgent
 import StellarCore
 import StellarDaemon
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -247,9 +248,12 @@ extension ClusterSimulation {
             }
         }
         let ids = Set(slots.map(\.id.description))
-        for id in Set(host.containers.keys).subtracting(ids).sorted() { add(.surplus, id) }
-        for id in host.namespaces.union(host.attached.keys).subtracting(ids).sorted() { add(.leak, "namespace \(id)") }
-        for id in host.directories.subtracting(ids).sorted() { add(.leak, "directory \(id)") }
+        let known: Set<String> = stoppedContainers(on: index).union(ids)
+        for id in Set(host.containers.keys).subtracting(known).sorted() { add(.surplus, id) }
+        for id in host.namespaces.union(host.attached.keys).subtracting(known).sorted() {
+            add(.leak, "namespace \(id)")
+        }
+        for id in host.directories.subtracting(known).sorted() { add(.leak, "directory \(id)") }
         if let double = host.doubleAddress { add(.address, double) }
         for (id, address) in host.attached.sorted(by: { $0.key < $1.key }) {
             guard let address else { continue }
@@ -259,6 +263,14 @@ extension ClusterSimulation {
             if host.attached.contains(where: { $0.key > id && $0.value == address }) { add(.address, "\(address)") }
         }
         return found
+    }
+
+    /// The containers that a stop keeps on a node. One that still has a process does not count.
+    private func stoppedContainers(on index: Int) -> Set<String> {
+        let apps: [String: DesiredApp] = lives[index]?.daemon?.reconciler.cache.current.apps ?? [:]
+        let kept: [String] = apps.values.flatMap(\.stoppedContainers).filter { $0.value.node == node(index).id }
+            .map(\.key.description)
+        return Set(kept).intersection(hosts[index].containers.keys).subtracting(hosts[index].running)
     }
 
     // MARK: Daemon inspection
@@ -345,7 +357,8 @@ extension ClusterSimulation {
         }
         // A slot whose image cannot be pulled keeps the container of an earlier revision, and thus its address.
         let kept = inspection.imageless.map(\.description).filter { (hosts[index].attached[$0] ?? nil) != nil }
-        for id in Set(inspection.addresses).subtracting(inspection.networked + kept).sorted() {
+        let known: Set<String> = stoppedContainers(on: index).union(inspection.networked + kept)
+        for id in Set(inspection.addresses).subtracting(known).sorted() {
             found.append(
                 Violation(
                     rule: .leak,

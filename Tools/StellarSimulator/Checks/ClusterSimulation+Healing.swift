@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Checks that the replicas of a failed node are rescheduled.

@@ -1,6 +1,6 @@
 import StellarCore
 import StellarOrchestrator
-import StellarState
+import StellarPlanning
 import StellarStore
 
 /// Records the commands that clients sent, their outcomes, and the invariants that the run violated.

@@ -3,6 +3,7 @@ import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 

@@ -2,6 +2,7 @@ import SeededRandom
 import SimulatedGossip
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -63,7 +64,9 @@ struct SimulatedClients {
         service.network = Int.random(in: 0..<8, using: &random) != 0
         service.process.args = ["run"]
         if name == "db" { service.volumes = [Volume(name: "data", destination: "/data", scope: .replica)] }
-        service.update.maxParallel = Int.random(in: 1...3, using: &random)
+        let parallel: Int = Int.random(in: 1...3, using: &random)
+        // Without a stated size, the batches may grow.
+        if parallel > 1 { service.update.maxParallel = parallel }
         service.lostAfter = .seconds([0, 5, 30].randomElement(using: &random) ?? 30)
         service.runsOnce = Int.random(in: 0..<4, using: &random) == 0
         if Bool.random(using: &random) { service.update.order = .stopFirst }

@@ -2,6 +2,7 @@ import SeededRandom
 import SimulatedGossip
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -220,7 +221,7 @@ final class GrowingCluster: @unchecked Sendable {  // why: one thread runs a sim
         if case .deploy(let file, _) = command.change { checks.read(file, of: command.app) }
         return try perform(command.description, on: node) { daemon in
             try await command.run(with: daemon.apps) { progress in
-                if case .note(let text)? = progress.finding { self.show(text) }
+                if case .note(let text) = progress { self.show(text) }
             }
         }
     }

@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 
 /// Compares the hosts of a growing cluster with what its operator knows and was told.

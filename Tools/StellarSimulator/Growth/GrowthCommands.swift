@@ -1,6 +1,7 @@
 import SeededRandom
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 
 /// Makes up apps, and commands that fit their current state.
@@ -90,7 +91,7 @@ extension GrowthCommands.Command: CustomStringConvertible {
         }
     }
 
-    func run(with apps: Orchestrator, _ progress: @escaping ProgressHandler) async throws {
+    func run(with apps: Orchestrator, _ progress: @escaping CommandProgressHandler) async throws {
         switch change {
         case .deploy(let file, _):
             let services = file.sorted { $0.key < $1.key }.map { $0.value.json(named: $0.key) }

@@ -2,6 +2,7 @@ import SimulatedGossip
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem

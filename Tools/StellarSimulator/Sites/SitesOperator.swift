@@ -4,6 +4,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarSystem
 import SwiftProtobuf
@@ -179,7 +180,7 @@ final class SitesOperator {
         let app: String = SimulatedTill.app(at: site)
         let before: SiteModel = model(of: site)
         let risk: Result<String?, StellarError> = try terminal.run("rollback \(app) --dry-run") { daemon, _ in
-            let command: AppCommand = try await daemon.apps.commands.rollbackCommand(for: app, to: "")
+            let command: AppCommand = try await daemon.apps.rollbacks.command(for: app, to: "")
             return try await daemon.apps.commands.dryRun(ChangeRequest(command)).migrationRisk
         }
         guard case .success(let question) = risk else {

@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// The volumes of a ``SimulatedHost``. It does what it is told, like a real file system, and reports to the ``VolumeLedger``.
@@ -143,6 +144,9 @@ struct SimulatedVolumes: VolumeBackend {
         defer { host.disk.captures[token] = nil }
         return try await body(Capture(host: host, volumes: volumes, token: token))
     }
+
+    /// A simulated disk has no change times, so every copy runs both passes.
+    func findEqualData(of volume: VolumeID, on node: NodeView, token: String) -> EqualData? { nil }
 
     func send(
         _ volume: VolumeID,

@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Records the writes that containers have acknowledged, so that the checks need not trust the daemons' own records.

@@ -1,7 +1,7 @@
 import SeededRandom
 import SimulatedGossip
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Runs short schedules of commands and faults against an app with volumes.
 ///

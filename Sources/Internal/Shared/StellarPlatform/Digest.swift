@@ -1,3 +1,4 @@
+#if Libraries
 import CStellarOpenSSL
 
 /// Computes a SHA-2 hash (FIPS 180-4), at once or incrementally.
@@ -37,6 +38,7 @@ package struct Digest: ~Copyable {
         one.count == other.count && CRYPTO_memcmp(one, other, one.count) == 0
     }
 }
+#endif
 
 extension Sequence<UInt8> {
     /// The bytes as a lowercase hexadecimal string.

@@ -28,6 +28,31 @@ private let streamSocket = CInt(SOCK_STREAM.rawValue)
 private let streamSocket = CInt(SOCK_STREAM)
 #endif
 
+/// Opens a regular file in a directory for reading; -1 and `errno` if that fails, or if it is anything else.
+///
+/// On Linux, a container can replace the file with a device, which must not be opened at all.
+package func openRegularFile(_ name: [CChar], in directory: CInt) -> CInt {
+    #if os(Linux)
+    let pathOnly: CInt = 0o10000000
+    #else
+    let pathOnly: CInt = O_RDONLY | O_NONBLOCK
+    #endif
+    let handle: CInt = openat(directory, name, pathOnly | O_NOFOLLOW | O_CLOEXEC)
+    guard handle >= 0 else { return -1 }
+    defer { close(handle) }
+    var status: stat = stat()
+    guard fstat(handle, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+        errno = EINVAL
+        return -1
+    }
+    #if os(Linux)
+    // Otherwise a lease on the file would block the call.
+    return open("/proc/self/fd/\(handle)", O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+    #else
+    return fcntl(handle, F_DUPFD_CLOEXEC, 0)
+    #endif
+}
+
 /// Makes two connected stream sockets that other programs do not inherit (socketpair(2)).
 package func makeSocketPair() -> (CInt, CInt)? {
     var pair: [CInt] = [-1, -1]

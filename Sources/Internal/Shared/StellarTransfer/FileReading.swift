@@ -45,7 +45,7 @@ extension stat {
 }
 
 /// An open directory. None of its operations follows a symbolic link.
-package final class OpenDirectory {
+package final class OpenDirectory: Sendable {
     package let descriptor: CInt
 
     /// Returns nil and sets `errno` if `name` is not a readable directory.

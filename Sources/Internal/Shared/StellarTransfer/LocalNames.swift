@@ -3,17 +3,6 @@ import StellarPlatform
 
 /// Removes the differences between laptops from the names in a project's directory, so that each deploys the same files.
 package struct LocalNames: Sendable {
-    /// What the macOS Finder, Windows Explorer and WSL leave among a user's files, as shell patterns with at most one `*`.
-    package static let clutterPatterns = [".DS_Store", "._*", "Thumbs.db", "desktop.ini", "*:Zone.Identifier"]
-
-    package static func isClutter(_ name: some Collection<UInt8>) -> Bool {
-        clutterPatterns.contains { pattern in
-            if pattern.hasSuffix("*") { return name.starts(with: pattern.utf8.dropLast()) }
-            guard pattern.hasPrefix("*") else { return name.elementsEqual(pattern.utf8) }
-            return name.suffix(pattern.utf8.count - 1).elementsEqual(pattern.utf8.dropFirst())
-        }
-    }
-
     /// The names that Git has for tracked files and their directories, by ``key(for:)``.
     private var spellings: [String: SeedManifest.Path] = [:]
 
@@ -35,7 +24,7 @@ package struct LocalNames: Sendable {
 
     /// Returns the names to deploy, given those that the file system lists in a subdirectory.
     package func deployed(_ names: [SeedManifest.Path], in parent: SeedManifest.Path) -> [SeedManifest.Path] {
-        let kept = names.filter { !Self.isClutter($0) }
+        let kept = names.filter { !Clutter.contains($0) }
         return spellings.isEmpty ? kept : kept.map { spellings[Self.key(for: parent.appending(name: $0))] ?? $0 }
     }
 

@@ -1,4 +1,5 @@
 import CStellarOpenSSL
+import StellarCore
 import StellarPlatform
 
 /// A directory or file on this machine, as the seed of a volume.
@@ -9,14 +10,12 @@ package struct LocalSeed: Sendable {
 
     private let path: String
     private let localNames: LocalNames
+    private let modes: GitModes
     package let isFile: Bool
     /// The paths that other volumes are mounted on.
     let mountPoints: [SeedManifest.Path: SeedManifest.Kind]
     private var entries: [SeedManifest.Entry] = []
     private var cached: [SeedManifest.Path: SeedManifest.Entry] = [:]
-
-    /// The files that Git users leave in a directory that is otherwise empty.
-    package static let placeholders = [".gitkeep", ".keep", ".gitignore"].map { Array($0.utf8) }
 
     /// Reads and hashes the files. Links are not followed. Sockets, pipes, devices, the project's `.git` and what a
     /// file manager has added are left out. Blocking.
@@ -35,6 +34,7 @@ package struct LocalSeed: Sendable {
         self.path = path
         isFile = fileName != nil
         localNames = isFile ? LocalNames(tracked: []) : LocalNames(in: path)
+        modes = GitModes(at: path)
         self.mountPoints = Dictionary(uniqueKeysWithValues: mountPoints.map { (Array($0.utf8), $1) })
         for entry in cache?.entries ?? [] where entry.kind == .file { cached[entry.path] = entry }
         let bytes = Array(path.utf8)
@@ -55,7 +55,9 @@ package struct LocalSeed: Sendable {
         guard let kind = SeedManifest.Kind(status), mountPoints[path] == nil, !path.elementsEqual(".git".utf8) else {
             return true
         }
-        var entry = SeedManifest.Entry(path: path, kind: kind, mode: UInt16(status.st_mode & 0o7777))
+        let top: String.UTF8View = self.path.utf8
+        let mode: UInt16 = modes.mode(of: isFile ? Array(top) : Array(top).appending(name: path), status)
+        var entry = SeedManifest.Entry(path: path, kind: kind, mode: mode)
         (entry.uid, entry.gid, entry.isOwn) = (status.st_uid, status.st_gid, status.st_uid == geteuid())
         switch kind {
         case .link: (entry.content, entry.mode) = (parent.linkTarget(of: name), 0o777)
@@ -69,8 +71,9 @@ package struct LocalSeed: Sendable {
             (entry.size, entry.modified) = (UInt64(clamping: status.st_size), status.times.modified)
             // Two writes in quick succession can have the same change time, so a recent time proves nothing.
             if status.changeTime.tv_sec < time(nil) - 1 { entry.changed = status.times.changed }
-            entry.content = cached[path]?.content ?? []
-            if entry.changed > 0, entry == cached[path] { break }
+            let known: SeedManifest.Entry? = cached[path]
+            entry.content = known?.content ?? []
+            if entry.changed > 0, entry == known { break }
             guard let hash = Digest.hash(ofFile: Self.open(name, in: parent), size: entry.size) else {
                 return false
             }
@@ -82,6 +85,8 @@ package struct LocalSeed: Sendable {
 
     /// Adds the top directory and the mount points, which runc cannot create in a read-only mount.
     private mutating func addMountPoints() {
+        // A scan adds the top directory last.
+        if mountPoints.isEmpty, entries.last?.path.isEmpty == true { return }
         var kinds = Dictionary(entries.map { ($0.path, $0.kind) }) { first, _ in first }
         for (point, kind) in mountPoints.merging([[]: .directory], uniquingKeysWith: { $1 }) {
             let paths = [point] + point.ancestors

@@ -46,20 +46,24 @@ package struct SeedManifest: Sendable, Hashable {
     /// The limit for the encoding, in bytes. That is about half a million files.
     package static let maximumSize = 64 << 20
     package static let maximumPathLength = 4095
+    static let maximumFileSize: UInt64 = (1 << 43) - 1
 
     package let entries: [Entry]
 
-    package init(_ entries: [Entry]) { self.entries = entries.sorted { $0.path.lexicographicallyPrecedes($1.path) } }
+    package init(_ entries: [Entry]) { self.entries = entries.sorted { $0.path.precedes($1.path) } }
 
     /// Identifies the seed. It ignores what differs between two checkouts of a project: the times, the user's own ID,
     /// and what has been added to Git.
     package var digest: String {
         var hasher = Digest()
+        var bytes: [UInt8] = []
         for var entry in entries {
             (entry.modified, entry.changed) = (0, 0)
             entry.isTracked = false
             if entry.isOwn { (entry.uid, entry.gid) = (0, 0) }
-            hasher.update(Self.encode(entry))
+            bytes.removeAll(keepingCapacity: true)
+            Self.encode(entry, into: &bytes)
+            hasher.update(bytes)
         }
         return "sha256:" + hasher.finish().hexadecimal
     }
@@ -69,10 +73,9 @@ package struct SeedManifest: Sendable, Hashable {
     /// The size of all files, in bytes.
     package var size: UInt64 { entries.reduce(0) { $0 &+ $1.size } }
 
-    package var encoded: [UInt8] { entries.flatMap(Self.encode) }
+    package var encoded: [UInt8] { entries.reduce(into: []) { Self.encode($1, into: &$0) } }
 
-    private static func encode(_ entry: Entry) -> [UInt8] {
-        var bytes: [UInt8] = []
+    private static func encode(_ entry: Entry, into bytes: inout [UInt8]) {
         func add(_ number: some FixedWidthInteger) { withUnsafeBytes(of: number.bigEndian) { bytes += $0 } }
         add(UInt16(clamping: entry.path.count))
         bytes += entry.path
@@ -83,71 +86,101 @@ package struct SeedManifest: Sendable, Hashable {
         bytes.append((entry.isOwn ? 1 : 0) | (entry.isTracked ? 2 : 0))
         for id in [entry.uid, entry.gid] { add(id) }
         for number in [entry.size, entry.modified, entry.changed] { add(number) }
-        return bytes
     }
 
     /// Decodes untrusted bytes. Returns nil unless they describe one tree, in which every parent is a listed directory.
     package init?(encoded: [UInt8]) {
         guard (1...Self.maximumSize).contains(encoded.count) else { return nil }
-        var parser = Parser(rest: encoded[...])
+        var parser = Parser(bytes: encoded)
         var entries: [Entry] = []
-        var directories: Set<Path> = []
-        while !parser.rest.isEmpty {
-            guard let entry = parser.entry() else { return nil }
-            if let previous = entries.last {
-                guard previous.path.lexicographicallyPrecedes(entry.path), directories.contains(entry.path.parent),
-                    entry.path.first != UInt8(ascii: "/"), !entry.path.contains(0), entry.path.name.count <= 255,
-                    !"..".utf8.starts(with: entry.path.name)
-                else { return nil }
-            } else if !entry.path.isEmpty || entry.kind != .directory {
-                return nil
-            }
-            if entry.kind == .directory { directories.insert(entry.path) }
+        var tree: TreeCheck = TreeCheck()
+        while parser.position < encoded.count {
+            guard let entry = parser.entry(), tree.accepts(entry) else { return nil }
             entries.append(entry)
         }
         self.entries = entries
     }
 
+    /// Checks that untrusted entries are in order, and that each has an earlier directory as its parent.
+    struct TreeCheck: Sendable {
+        private var previous: Path?
+        private var directories: Set<Path> = []
+
+        init() {}
+
+        mutating func accepts(_ entry: Entry) -> Bool {
+            if let previous {
+                let name: Path = entry.path.name
+                guard previous.precedes(entry.path), directories.contains(entry.path.parent),
+                    entry.path.first != UInt8(ascii: "/"), !entry.path.contains(0), name.count <= 255,
+                    !"..".utf8.starts(with: name)
+                else { return false }
+            } else if !entry.path.isEmpty || entry.kind != .directory {
+                return false
+            }
+            if entry.kind == .directory { directories.insert(entry.path) }
+            previous = entry.path
+            return true
+        }
+    }
+
     private struct Parser {
-        var rest: ArraySlice<UInt8>
+        let bytes: [UInt8]
+        var position: Int = 0
         var isValid = true
 
         mutating func entry() -> Entry? {
             let path = string()
-            guard let kind = Kind(rawValue: number()) else { return nil }
+            guard let kind = Kind(rawValue: UInt8(number(size: 1))) else { return nil }
             let content = string()
-            var entry = Entry(path: path, kind: kind, mode: number())
-            let flags: UInt8 = number()
+            var entry = Entry(path: path, kind: kind, mode: UInt16(number(size: 2)))
+            let flags: UInt64 = number(size: 1)
             entry.content = content
             entry.isOwn = flags & 1 != 0
             entry.isTracked = flags & 2 != 0
-            (entry.uid, entry.gid) = (number(), number())
-            (entry.size, entry.modified, entry.changed) = (number(), number(), number())
+            entry.uid = UInt32(number(size: 4))
+            entry.gid = UInt32(number(size: 4))
+            entry.size = number(size: 8)
+            entry.modified = number(size: 8)
+            entry.changed = number(size: 8)
             let isContentValid =
                 switch kind {
                 case .file: content.count == 32
                 case .directory: content.isEmpty
                 case .link: !content.isEmpty && !content.contains(0)
                 }
-            return isValid && isContentValid && flags <= 3 && entry.mode <= 0o7777 && entry.size < 1 << 43
+            return isValid && isContentValid && flags <= 3 && entry.mode <= 0o7777 && entry.size <= maximumFileSize
                 ? entry : nil
         }
 
-        private mutating func number<Number: FixedWidthInteger>() -> Number {
-            take(Number.bitWidth / 8).reduce(0) { $0 << 8 | Number($1) }
+        /// - Parameter size: In bytes.
+        private mutating func number(size: Int) -> UInt64 {
+            var value: UInt64 = 0
+            for index in take(size) { value = value << 8 | UInt64(bytes[index]) }
+            return value
         }
 
-        private mutating func string() -> [UInt8] { Array(take(Int(number() as UInt16))) }
+        private mutating func string() -> [UInt8] {
+            let range: Range<Int> = take(Int(number(size: 2)))
+            return Array(bytes[range])
+        }
 
-        private mutating func take(_ count: Int) -> ArraySlice<UInt8> {
-            if count > min(rest.count, maximumPathLength) { isValid = false }
-            defer { rest = rest.dropFirst(count) }
-            return rest.prefix(count)
+        /// Returns the indices of the next bytes.
+        private mutating func take(_ count: Int) -> Range<Int> {
+            if count > min(bytes.count - position, maximumPathLength) { isValid = false }
+            let start: Int = position
+            position = min(start + count, bytes.count)
+            return start..<position
         }
     }
 }
 
 extension SeedManifest.Path {
+    /// The order of a manifest.
+    package func precedes(_ other: Self) -> Bool {
+        let order: CInt = memcmp(self, other, Swift.min(count, other.count))
+        return order == 0 ? count < other.count : order < 0
+    }
     package var parent: Self { Array(self[..<(lastIndex(of: UInt8(ascii: "/")) ?? 0)]) }
     package var name: Self { Array(self[(lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]) }
     /// The directories that contain this path, from its parent to the top.

@@ -104,7 +104,7 @@ package struct SeedSelection: Sendable {
     private mutating func retainMissingFiles() {
         let present = Set(local.manifest.entries.map(\.path))
         let unreadable = Set(local.unreadable)
-        let areas = UntrackedAreas(in: local.manifest, git: git)
+        let areas = UntrackedAreas(in: local.manifest, tracked: git?.tracked ?? [])
         for entry in base.manifest?.entries ?? [] where entry.kind != .directory && !present.contains(entry.path) {
             if unreadable.isDisjoint(with: [entry.path] + entry.path.ancestors) {
                 let choice = choice(for: entry.path)
@@ -141,13 +141,17 @@ package struct SeedSelection: Sendable {
 /// The directories in which a checkout has untracked files, such as `dist` or `uploads`. A fresh clone has none.
 package struct UntrackedAreas {
     package private(set) var directories: Set<SeedManifest.Path> = []
-    private let tracked: Set<SeedManifest.Path>
+    /// The directories with tracked files. They matter only if there are untracked ones.
+    private var tracked: Set<SeedManifest.Path> = []
 
-    package init(in manifest: SeedManifest, git: GitListing?) {
-        let files = manifest.entries.filter { $0.kind != .directory && !$0.isPlaceholder }.map(\.path)
-        let listed = git?.tracked ?? []
+    package init(in manifest: SeedManifest, tracked listed: Set<SeedManifest.Path>) {
+        let files: [SeedManifest.Path] = manifest.entries.compactMap {
+            $0.kind != .directory && !$0.isPlaceholder ? $0.path : nil
+        }
+        let untracked: [SeedManifest.Path] = files.filter { !listed.contains($0) }
+        guard !untracked.isEmpty else { return }
         tracked = Set(files.filter(listed.contains).map(\.parent)).withAncestors
-        directories = Set(files.filter { !listed.contains($0) }.map(area))
+        directories = Set(untracked.map(area))
     }
 
     func hasFiles(beside path: SeedManifest.Path) -> Bool { directories.contains(area(of: path)) }
@@ -176,7 +180,7 @@ extension SeedManifest {
 }
 
 extension SeedManifest.Entry {
-    package var isPlaceholder: Bool { LocalSeed.placeholders.contains(path.name) }
+    package var isPlaceholder: Bool { Clutter.placeholders.contains(path.name) }
 
     fileprivate var emptied: Self {
         var entry = self

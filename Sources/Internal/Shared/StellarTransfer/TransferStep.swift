@@ -5,6 +5,8 @@
 package enum TransferStep: String, Sendable, CaseIterable {
     /// Fails unless the receiver has room. The input is one message: the number of bytes, as a big-endian 64-bit integer.
     case checkRoom
+    /// Reads its input and drops it, so that the sender can measure the link.
+    case discard
     /// Lists the files of the existing copy that have several names.
     case listLinked
     /// Both passes: copies listed files that are not staged yet, sending their differences from the existing copy.
@@ -35,7 +37,7 @@ package enum TransferStep: String, Sendable, CaseIterable {
         case .copyRest: return common + ["--recursive", "--ignore-existing"]
         case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
         case .finish, .copySeeds: return common + ["--recursive", "--delete"]
-        case .checkRoom, .listLinked, .flush: return []
+        case .checkRoom, .discard, .listLinked, .flush: return []
         }
     }
 

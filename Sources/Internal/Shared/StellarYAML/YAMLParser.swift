@@ -1,7 +1,7 @@
 import CStellarYAML
 import StellarCore
 
-/// Wraps libyaml's event parser, and converts its positions to byte offsets.
+/// Wraps libyaml's event parser, and converts its positions to byte offsets. Its input is the text of a `TextFile`.
 final class YAMLParser {
     struct Event {
         enum Kind {
@@ -22,23 +22,19 @@ final class YAMLParser {
 
     private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
     private let input: UnsafeMutableBufferPointer<UInt8>
-    /// The length of the byte order mark, if there is one. libyaml does not get to see it.
-    private let start: Int
     /// The last position that was converted. libyaml counts Unicode scalars.
-    private var cursor: (scalar: Int, byte: Int)
+    private var cursor: (scalar: Int, byte: Int) = (0, 0)
     /// The number that is added to the offsets of events and errors.
     private let firstOffset: Int
 
     init(bytes: [UInt8], firstOffset: Int) {
         self.firstOffset = firstOffset
-        start = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
-        cursor = (0, start)
         input = .allocate(capacity: bytes.count)
         _ = input.initialize(from: bytes)
         let isReady = yaml_parser_initialize(parser) == 1
         precondition(isReady, "out of memory")
         yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
-        yaml_parser_set_input_string(parser, input.baseAddress?.advanced(by: start), bytes.count - start)
+        yaml_parser_set_input_string(parser, input.baseAddress, bytes.count)
     }
 
     deinit {
@@ -85,7 +81,7 @@ final class YAMLParser {
         guard state.error != YAML_READER_ERROR else {
             return JSONSyntaxError(
                 message: message,
-                offset: firstOffset + min(start + state.problem_offset, input.count)
+                offset: firstOffset + min(state.problem_offset, input.count)
             )
         }
         let position = offset(of: state.problem_mark)
@@ -101,13 +97,13 @@ final class YAMLParser {
 
     private func offset(of mark: yaml_mark_t) -> Int {
         func isContinuation(_ index: Int) -> Bool {
-            index > start && index < input.count && input[index] & 0xC0 == 0x80
+            index > 0 && index < input.count && input[index] & 0xC0 == 0x80
         }
         while cursor.scalar < mark.index, cursor.byte < input.count {
             repeat { cursor.byte += 1 } while isContinuation(cursor.byte)
             cursor.scalar += 1
         }
-        while cursor.scalar > mark.index, cursor.byte > start {
+        while cursor.scalar > mark.index, cursor.byte > 0 {
             repeat { cursor.byte -= 1 } while isContinuation(cursor.byte)
             cursor.scalar -= 1
         }

@@ -152,7 +152,7 @@ package struct YAMLReader {
         var merged: [JSONNode.Member] = []
         var names: Set<String> = []
         while let key = try nextInCollection() {
-            guard case .scalar(let name, let isPlain) = key.kind else {
+            guard let (name, isPlain) = text(ofKey: key) else {
                 throw JSONSyntaxError(message: "a key must be a string", offset: key.offset)
             }
             guard names.insert(name).inserted else {
@@ -167,6 +167,14 @@ package struct YAMLReader {
             }
         }
         return members + merged.filter { names.insert($0.name).inserted }
+    }
+
+    private func text(ofKey key: YAMLParser.Event) -> (name: String, isPlain: Bool)? {
+        if case .scalar(let name, let isPlain) = key.kind { return (name, isPlain) }
+        guard case .alias(let anchor) = key.kind, case .string(let name)? = anchors[anchor]?.node.value else {
+            return nil
+        }
+        return (name, false)
     }
 
     private static func members(toMerge node: JSONNode) throws(JSONSyntaxError) -> [JSONNode.Member] {

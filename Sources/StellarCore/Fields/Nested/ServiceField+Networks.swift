@@ -1,34 +1,59 @@
-extension FieldFormat<[ServiceNetwork]> {
-    /// A list of networks, each a name or an object.
-    static var networks: Self {
-        .list(of: .anyOf(.string, AppSchema.serviceNetwork), encode: \.node) { $0.networks($1.fields, of: $1.service) }
-    }
-}
+extension ServiceNetwork: FieldOwner {
+    static let blank: Self = Self(name: "")
 
-extension NetworkMode {
-    var node: JSONNode {
-        switch self {
-        case .cluster, .disabled: JSONNode(.bool(self == .cluster))
-        case .host: JSONNode(.string("host"))
-        case .service(let name): JSONNode(.string("service:\(name)"))
-        }
-    }
-}
+    static let table: ObjectTable<Self> = ObjectTable(
+        "a network",
+        rows: rows,
+        details: details,
+        shortForm: .text { _, name, _ in Self(name: name) },
+        abbreviate: { $0 == Self(name: $0.name) ? .string($0.name) : nil }
+    )
 
-extension ServiceNetwork {
-    fileprivate var node: JSONNode {
-        guard self != ServiceNetwork(name: name) else { return JSONNode(.string(name)) }
-        var members = ObjectBuilder()
-        members.add("name", .string(name))
-        if isExternal { members.add("external", .bool(true)) }
-        if isInternal { members.add("internal", .bool(true)) }
-        if !aliases.isEmpty { members.add("aliases", .strings(aliases)) }
-        return members.node
-    }
+    private static let rows: [Field<Self>] = [
+        Field(
+            "name",
+            \.name,
+            summary: "The network's name: letters, digits, `_`, `-` and `.`.",
+            format: .text { $0.reader.string($1.fields, $1.name) ?? "" }.required,
+            role: .deploy,
+            visibility: .visible
+        ),
+        Field(
+            "external",
+            \.isExternal,
+            summary: "If true, the name is cluster-wide. Use `APP_NAME` for the network `NAME` of another app.",
+            format: .flag,
+            role: .deploy,
+            visibility: .visible
+        ),
+        Field(
+            "internal",
+            \.isInternal,
+            summary: """
+                If true, the network has no route to the outside. A service with only internal networks can reach \
+                nothing but their members.
+                """,
+            format: .flag,
+            role: .deploy,
+            visibility: .visible
+        ),
+        Field(
+            "aliases",
+            \.aliases,
+            summary: "Additional DNS names of the service on this network.",
+            format: .anyStrings,
+            role: .deploy,
+            visibility: .visible
+        ),
+    ]
+
+    private static let details: String = """
+        The short form is the name of one of the app's own networks. Networks do not need to be created.
+        """
 }
 
 extension AppDecoder {
-    fileprivate mutating func networks(_ fields: DocumentReader.Fields, of service: Service) -> [ServiceNetwork] {
+    mutating func networks(_ fields: DocumentReader.Fields, of service: Service) -> [ServiceNetwork] {
         let places = reader.list(fields, "networks", of: "networks")
         let problem: String
         if places.count > ServiceNetwork.maximumCount {
@@ -37,21 +62,12 @@ extension AppDecoder {
             let mode = service.networkMode.node.text(indented: false)
             problem = "conflicts with \"network\": \(mode); remove one of the two"
         } else {
-            return places.compactMap { place in network(place).flatMap { isValid($0, at: place) ? $0 : nil } }
+            return places.compactMap { place in
+                ServiceNetwork.table.decode(place, with: &self).flatMap { isValid($0, at: place) ? $0 : nil }
+            }
         }
         report("networks", of: fields, problem)
         return []
-    }
-
-    private mutating func network(_ place: DocumentReader.Place) -> ServiceNetwork? {
-        if case .string(let name) = place.node.value { return ServiceNetwork(name: name) }
-        guard let fields = object(place, of: "a network", schema: AppSchema.serviceNetwork) else { return nil }
-        return ServiceNetwork(
-            name: reader.string(fields, "name") ?? "",
-            isExternal: reader.bool(fields, "external") ?? false,
-            isInternal: reader.bool(fields, "internal") ?? false,
-            aliases: limitedStrings(fields, "aliases").map(\.text)
-        )
     }
 
     private mutating func isValid(_ network: ServiceNetwork, at place: DocumentReader.Place) -> Bool {

@@ -1,6 +1,5 @@
 package import Logging
 import StellarCore
-package import StellarSystem
 import Synchronization
 
 /// The loop that drives background work: wait for a change or a timer, reconcile, and retry after errors.

@@ -35,7 +35,7 @@ package enum Disk {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
         throw StartError(
-            "\(path) is readable by all users; run: chmod 600 \(Remedy.shellWord(path))",
+            "\(path) is readable by all users; run: chmod 600 \(path.shellWord)",
             status: .badConfiguration
         )
     }
@@ -49,11 +49,11 @@ package enum Disk {
             throw failure("read", path)
         }
         defer { close(descriptor) }
-        let size = lseek(descriptor, 0, SEEK_END)
-        lseek(descriptor, max(0, size - off_t(wanted)), SEEK_SET)
-        var bytes = [UInt8](repeating: 0, count: wanted)
-        let count = read(descriptor, &bytes, wanted)
-        return Array(bytes.prefix(max(0, count)))
+        let size: Int = max(0, Int(lseek(descriptor, 0, SEEK_END)))
+        let length: Int = min(wanted, size)
+        return Array(unsafeUninitializedCapacity: length) { buffer, count in
+            count = max(0, pread(descriptor, buffer.baseAddress, length, off_t(size - length)))
+        }
     }
 
     /// Returns the sorted entries of a directory, or an empty array if the directory does not exist.

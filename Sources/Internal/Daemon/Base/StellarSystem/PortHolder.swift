@@ -16,12 +16,13 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     /// Returns the first process with a listening TCP socket on the port. Returns nil if there is none, or if it is in
     /// another PID namespace.
     package static func ofTCP(port: Int) -> PortHolder? {
-        holder(of: port, tables: ["/proc/net/tcp", "/proc/net/tcp6"], state: listening)
+        holder(of: port, tables: ["/proc/net/tcp", "/proc/net/tcp6"], state: SocketTable.listening)
     }
 
     /// Returns the process that is using the port for TCP or UDP. Gossip needs both.
     package static func ofGossip(port: Int) -> PortHolder? {
-        ofTCP(port: port) ?? holder(of: port, tables: ["/proc/net/udp", "/proc/net/udp6"], state: unconnected)
+        ofTCP(port: port)
+            ?? holder(of: port, tables: ["/proc/net/udp", "/proc/net/udp6"], state: SocketTable.unconnected)
     }
 
     /// Returns the process whose connections would be diverted by publishing the port.
@@ -32,7 +33,9 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         let isTCP = port.transport == .tcp
         // An IPv6 socket also accepts IPv4 if it is bound to `::` or to an IPv4-mapped address.
         let tables = isTCP ? ["/proc/net/tcp", "/proc/net/tcp6"] : ["/proc/net/udp", "/proc/net/udp6"]
-        return holder(tables: tables, state: isTCP ? listening : unconnected) { address, number in
+        return holder(tables: tables, state: isTCP ? SocketTable.listening : SocketTable.unconnected) {
+            address,
+            number in
             guard port.ports.contains(number) else { return false }
             guard let address = IPv4Address(table: address) else { return false }
             return port.place.takes(address) && address != gateway
@@ -46,7 +49,7 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
 
     /// The listening sockets in the content of `/proc/net/tcp` or `tcp6`.
     package static func listeners(table: String) -> [Listener] {
-        rows(table: table, state: listening).map { row in
+        rows(table: table, state: SocketTable.listening).map { row in
             let words = IPv4Address.words(table: row.address)
             let isIPv6 = words.count > 1 && words.dropLast() != [0, 0, 0xFFFF]
             guard isIPv6 else {
@@ -89,7 +92,7 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
             if keeper == nil || pid != getpid() { keeper = holder }
         }
         // The socket may also have been closed during the search.
-        guard keeper == nil, state == unconnected, !inodes.isDisjoint(with: listed()) else { return keeper }
+        guard keeper == nil, state == SocketTable.unconnected, !inodes.isDisjoint(with: listed()) else { return keeper }
         return PortHolder(pid: 0, program: "the kernel (a tunnel, for example)")
     }
 
@@ -105,13 +108,15 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     /// Returns the ports of the sockets that accept clients at one of the host's addresses, by inode.
     package static func listeningPorts(at address: IPv4Address) -> [UInt64: ListeningPort] {
         var ports: [UInt64: ListeningPort] = [:]
-        let marker = Array(" \(listening) ".utf8)
+        let marker = Array(" \(SocketTable.listening) ".utf8)
         for name in ["tcp", "tcp6", "udp", "udp6"] {
             let isTCP = name.hasPrefix("tcp")
             // Listeners come first, so the connections of a busy host need not be read.
             let bytes = ProcFile.bytes("/proc/net/\(name)") { isTCP && $0.firstRange(of: marker) == nil }
-            for row in rows(table: String(decoding: bytes ?? [], as: UTF8.self), state: isTCP ? listening : unconnected)
-            {
+            for row in rows(
+                table: String(decoding: bytes ?? [], as: UTF8.self),
+                state: isTCP ? SocketTable.listening : SocketTable.unconnected
+            ) {
                 guard let bound = IPv4Address(table: row.address), bound == address || bound.rawValue == 0 else {
                     continue
                 }
@@ -124,34 +129,19 @@ package struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     /// Returns the inodes of the matching sockets.
     ///
     /// - Parameters:
-    ///   - table: The content of `/proc/net/tcp`, `udp`, `tcp6` or `udp6` (proc_pid_net(5)). After a heading, each line
-    ///     has an index, the local and remote address and port in hexadecimal, and the state. The tenth field is the
-    ///     inode.
+    ///   - table: The content of a ``SocketTable``.
     ///   - matches: Called with the local address, in the table's hexadecimal format, and the port.
     package static func sockets(
         table: String,
-        state: Substring = listening,
+        state: Substring = SocketTable.listening,
         where matches: (Substring, UInt16) -> Bool
     ) -> [UInt64] {
         rows(table: table, state: state).filter { matches($0.address, $0.port) }.map(\.inode)
     }
 
-    private static func rows(table: String, state: Substring) -> [(address: Substring, port: UInt16, inode: UInt64)] {
-        table.split(separator: "\n").dropFirst().compactMap { line in
-            let fields = line.split(separator: " ")
-            guard fields.count > 9, fields[3] == state,
-                let colon = fields[1].lastIndex(of: ":"),
-                let port = UInt16(fields[1][fields[1].index(after: colon)...], radix: 16),
-                let inode = UInt64(fields[9])
-            else { return nil }
-            return (fields[1][..<colon], port, inode)
-        }
+    private static func rows(table: String, state: Substring) -> [SocketTable.Row] {
+        SocketTable.rows(in: table).filter { $0.state == state }
     }
-
-    /// TCP_LISTEN from linux/net/tcp_states.h.
-    static let listening: Substring = "0A"
-    /// The state of an unconnected UDP socket (TCP_CLOSE).
-    private static let unconnected: Substring = "07"
 }
 
 extension PublishedPort.Place {
@@ -161,24 +151,6 @@ extension PublishedPort.Place {
         switch self {
         case .everywhere, .interface: true
         case .subnet(let subnet): address.rawValue == 0 || subnet.contains(address)
-        }
-    }
-}
-
-extension IPv4Address {
-    /// Parses an address from `/proc/net/tcp` or `tcp6`: one or four 32-bit words in host byte order. The only IPv6
-    /// addresses accepted are `::` and `::ffff:a.b.c.d` (RFC 4291, section 2.5.5.2).
-    fileprivate init?(table text: Substring) {
-        let words = Self.words(table: text)
-        guard let last = words.last ?? nil,
-            words.count == 1 || words == [0, 0, 0, 0] || words == [0, 0, 0xFFFF, last]
-        else { return nil }
-        self.init(rawValue: last)
-    }
-
-    fileprivate static func words(table text: Substring) -> [UInt32?] {
-        stride(from: 0, to: text.count, by: 8).map { start in
-            UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
         }
     }
 }

@@ -1,6 +1,8 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 package import StellarStore
+import StellarSystem
 
 /// The interface through which an orchestrator, on this or another node, calls this node's agent.
 package struct LocalNode: LocalAppNode {

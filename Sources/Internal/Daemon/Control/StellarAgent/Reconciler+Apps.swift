@@ -1,5 +1,6 @@
 import Logging
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 
@@ -18,15 +19,16 @@ extension Reconciler {
         let started = pending.remove(name) == nil ? cache.current.versions[name]?.command : nil
         await journalNewReplicas(name)
         let ids = machines.keys.filter { $0.app == name && lingering[$0] == nil }
-        // A deploy must not start a finished replica of the revision that it replaces.
-        let old = cache.current.apps[name]?.rollout?.slots ?? []
+        let desired: DesiredApp? = cache.current.apps[name]
         let hasLingering = lingering.keys.contains { $0.app == name }
         async let lateFailures = hasLingering ? removeLingering(of: name, progress) : []
         let failures = await request(ids, progress) { machine, token in
             let hasStarted =
                 started != nil && machine.introducedBy == started
                 && machine.desired?.slot.service.restart.condition != .always
-            let occasion = old.contains(machine.id) || hasStarted ? .noticed : occasion
+            // A deploy must not start a finished replica of the revision that it replaces.
+            let isOutdated: Bool = desired?.replica(machine.id)?.standing == .outdated
+            let occasion = isOutdated || hasStarted ? .noticed : occasion
             return machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
         }
         return await failures + lateFailures

@@ -1,6 +1,7 @@
 import Logging
 package import StellarCore
 import StellarInvariants
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -33,11 +34,14 @@ extension Reconciler {
     private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> PendingStep? {
         ensureMachine(id)
         let before = machines[id]?.status
+        let wasIdle: Bool = machines[id]?.isIdle == true
         let effects = event(&machines[id, default: SlotMachine(id: id)])
         if let status = machines[id]?.status, status != before {
             statusSignal.yield()
             report(id, before ?? SlotStatus(), status)
         }
+        if !wasIdle || machines[id]?.status != before { announceChange(of: id) }
+        volumes.setCompletion(of: id, to: machines[id]?.completionOnVolumes)
         return interpret(effects, id)
     }
 
@@ -55,6 +59,7 @@ extension Reconciler {
                 var replica = Replica(address: address, endpoints: endpoints, startedAt: since, pid: pid)
                 replica.isPublished = !slot.service.ports.isEmpty
                 replica.drainTimeout = slot.service.drainTimeout
+                replica.hasVisibleConnections = slot.service.hasVisibleConnections
                 replica.specification = SpecificationHash(of: slot.service)
                 replica.accessHash = slot.service.endpoints.accessHash
                 replica.isServing = machines[id]?.status.isServing ?? true
@@ -83,7 +88,9 @@ extension Reconciler {
             case .probe(let pid, let ending):
                 if runner.processes.isAlive(pid) { break }
                 send(id) { $0.processEnded(pid: pid, ending, now: now) }
-            case .report(let tokens, let line): watchers.report(tokens, line)
+            case .report(let tokens, var line):
+                if stopped[id] != nil { line.describeAsStop() }
+                watchers.report(tokens, line)
             case .resolve(let tokens, let failure): watchers.resolve(tokens, failure)
             case .log(let what): log(what, id)
             case .forget:
@@ -159,15 +166,32 @@ extension Reconciler {
         case .tearDown(let grace):
             await drain(id)
             try await runner.tearDown(id.description, grace: grace)
-        case .remove(let grace):
-            await drain(id)
-            let own = grace == nil ? try await runner.runtime.container(id)?.grace : nil
-            try await runner.tearDown(id.description, grace: grace ?? own ?? Service.defaultStopGracePeriod)
-            try await addresses.release(id.description, node: node.id)
-            await leases.release(id)
-        case .start(let slot, let isNew): return try await start(slot, isNew: isNew, tokens)
+        case .remove(let grace): try await remove(id, grace: grace)
+        case .start(let slot, let isNew):
+            return try await starts.withLock(id) { try await start(slot, isNew: isNew, tokens) }
         }
         return .done
+    }
+
+    /// Ends a replica's presence on this node. If `stop` keeps its container, only the process ends.
+    private func remove(_ id: ContainerID, grace stated: Duration?) async throws {
+        await drain(id)
+        let container: ObservedContainer? = stated == nil || isKept(id) ? try await runner.runtime.container(id) : nil
+        let grace: Duration = stated ?? container?.grace ?? Service.defaultStopGracePeriod
+        if let container, isKept(id), stopped[id].map(container.isMade) != false {
+            try await runner.stop(id, grace: grace)
+            await leases.release(id)
+            // Another command may have arrived meanwhile.
+            if isKept(id) { return }
+        }
+        try await runner.tearDown(id.description, grace: grace)
+        try await addresses.release(id.description, node: node.id)
+        await leases.release(id)
+    }
+
+    /// Whether a replica's container is complete, and is kept for its next start.
+    func isKept(_ id: ContainerID) -> Bool {
+        machines[id]?.journal == nil && (stopped[id] != nil || machines[id]?.wasStopped == true)
     }
 
     /// Waits until the proxies have finished their requests to a replica that is about to stop.
@@ -187,7 +211,7 @@ extension Reconciler {
     }
 
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
-        let (shared, container) = try await inspect(slot)
+        var (shared, container) = try await inspect(slot)
         if container?.task?.isAlive != true, machines[slot.id]?.status.isOver != true {
             try checkNotShuttingDown(slot.id)
         }
@@ -198,6 +222,10 @@ extension Reconciler {
         if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
             try await waitForPredecessors(of: slot)
             try await withVolumes(of: slot, starts: false) {}
+            // Creating a volume removes the stopped containers that mounted its predecessor.
+            if container != nil, !isSettled, !slot.service.volumes.isEmpty {
+                (shared, container) = try await inspect(slot)
+            }
             try await checkHostPaths(of: slot)
             _ = try slot.joining(shared)
         }
@@ -214,7 +242,7 @@ extension Reconciler {
             }
         }
         var observation = SlotObservation(container: container)
-        observation.hasCompleted = container == nil && hasCompletedBeforeMove(slot)
+        if container == nil { observation.hasCompleted = try await hasCompletedBeforeMove(slot) }
         if let container, let shared {
             observation.hasStaleNetwork = container.networkOwner != shared.instance
             observation.isInOldNamespace = isInOldNamespace(container, owner: shared.owner)
@@ -252,8 +280,9 @@ extension Reconciler {
     }
 
     /// Whether a replica completed on another node. Once the move has ended, only this node's status says so, without a pid.
-    private func hasCompletedBeforeMove(_ slot: Slot) -> Bool {
+    private func hasCompletedBeforeMove(_ slot: Slot) async throws -> Bool {
         guard slot.service.restart.condition != .always, !slot.service.isRestartedServer else { return false }
+        if try await volumes.hasCompleted(slot) { return true }
         let source = cache.current.apps[slot.id.app]?.moves[slot.id].flatMap { store.status(of: slot.id, on: $0.from) }
         let own = store.status(of: slot.id, on: node.id).flatMap { $0.pid == 0 && $0.endedPID == nil ? $0 : nil }
         return [source, own].contains {
@@ -327,9 +356,24 @@ extension Reconciler {
     }
 }
 
+extension Service {
+    /// Another runtime may have its own network stack, and a container that configures its network may forward packets.
+    fileprivate var hasVisibleConnections: Bool {
+        runtime == Self.defaultRuntime && networkMode == .cluster && !needsFreshNetwork
+    }
+}
+
 extension Replica {
     fileprivate mutating func setReadiness(from status: SlotStatus?) {
         isAnswering = status?.isAnswering == true
         isStarting = status?.health == .starting && !isAnswering
+    }
+}
+
+extension SlotProgress {
+    /// Rewords the progress of a removal, for a replica whose container stays.
+    fileprivate mutating func describeAsStop() {
+        if state == .deleting { (state, message) = (.running, "stopping") }
+        if state == .removed { (state, restingState) = (.stopped, SlotState.stopped.rawValue) }
     }
 }

@@ -1,12 +1,13 @@
 import Logging
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 
 /// Writes the entries of `sctl events`; see ``EventLog``.
 extension Reconciler {
     /// Records a change in a replica's state or health.
     package func report(_ id: ContainerID, _ before: SlotStatus, _ after: SlotStatus) {
-        if after.state != before.state, let words = words(after) {
+        if after.state != before.state, let words = words(after, of: id) {
             events.add(
                 .replicaState,
                 of: "\(id)",
@@ -31,11 +32,11 @@ extension Reconciler {
         )
     }
 
-    private func words(_ status: SlotStatus) -> String? {
+    private func words(_ status: SlotStatus, of id: ContainerID) -> String? {
         switch status.state {
         case .running: "is running\(status.address.map { " at \($0)" } ?? "")"
         case .pulling: "is pulling its image"
-        case .deleting: "is being removed"
+        case .deleting: stopped[id] == nil ? "is being removed" : "is being stopped"
         case .stopped, .failed, .restarting:
             "\(status.state.rawValue)\(status.reason.isEmpty ? "" : ": \(status.reason)")"
         case .waiting, .creating, .starting, .removed: nil

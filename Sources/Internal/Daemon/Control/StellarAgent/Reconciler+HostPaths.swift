@@ -1,6 +1,8 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
+import StellarSystem
 
 /// Keeps containers from starting on an empty directory while the disk with their host path is not mounted.
 extension Reconciler {

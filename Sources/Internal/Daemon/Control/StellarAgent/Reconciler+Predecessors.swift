@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -52,7 +53,7 @@ extension Reconciler {
         }
         let deadline = clock.now + (earlier.map(\.stopLimit).max() ?? .zero)
         while clock.now < deadline, await isStopping(Set(earlier.map(\.name)), of: slot.id.app, besides: slot.id) {
-            try await clock.sleep(for: Self.exitInterval)
+            try await waitForSlotChange(until: clock.now + Self.exitInterval)
         }
     }
 

@@ -1,7 +1,9 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Applies changes in the apps' desired state to this node. The agent only reads the desired state; the orchestrator writes it.
 extension Reconciler {
@@ -27,6 +29,7 @@ extension Reconciler {
         directory.setUntested(in: self.cache.received.apps[name], of: name)
         let slots = cache.apps[name].map(slots(of:)) ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
+        let released: Set<ContainerID> = keepStopped(of: name, cache.apps[name]?.stoppedContainers ?? [:])
         // Compute each spec's hash only once. The key is the whole spec and not the service name, because replicas of one
         // service have different specs during a rollout.
         var hashes: [Service: SpecificationHash] = [:]
@@ -37,11 +40,26 @@ extension Reconciler {
             let isNew = machines[slot.id]?.desired?.specification != hash
             send(slot.id) { $0.apply(DesiredSlot(slot, specification: hash)) }
             if isNew { machines[slot.id]?.introducedBy = cache.versions[name]?.command }
+            if released.contains(slot.id) { machines[slot.id]?.wasStopped = true }
         }
         let spec = cache.apps[name].map { App(name: name, services: $0.release.app.services + $0.removedServices) }
         let earlier = exchange(&appliedSpecs[name], with: slots.isEmpty ? nil : spec)
         for id in gone.sorted() { unassign(id, from: earlier) }
-        if !slots.isEmpty || !gone.isEmpty { pending.insert(name) }
+        if !slots.isEmpty || !gone.isEmpty || !released.isEmpty { pending.insert(name) }
+    }
+
+    /// Notes which of an app's containers stay although they have no replica.
+    ///
+    /// - Returns: Those that no longer do. Each has a state machine, which starts or removes it.
+    private func keepStopped(of app: String, _ containers: [ContainerID: StoppedContainer]) -> Set<ContainerID> {
+        let own = containers.filter { $0.value.node == node.id }.mapValues(\.specification)
+        let released: [ContainerID] = stopped.keys.filter { $0.app == app && own[$0] == nil }.sorted()
+        for id in released {
+            stopped[id] = nil
+            ensureMachine(id)
+        }
+        stopped.merge(own) { _, new in new }
+        return Set(released)
     }
 
     private func known(of app: String) -> [Slot] {

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -64,7 +65,9 @@ extension Reconciler {
         strays.formUnion(await addresses.ids(node: node.id))
         // Keep the containers of apps whose records cannot be decoded: a newer release may have written them.
         let undecodable = cache.current.undecodable
-        return strays.subtracting(slots.map(\.id.description) + runContainers).filter { id in
+        // A stop that was interrupted is finished as a removal is.
+        let resting: [String] = observed.filter { $0.task == nil && ContainerID($0.id).map(isKept) == true }.map(\.id)
+        return strays.subtracting(slots.map(\.id.description) + runContainers + resting).filter { id in
             ContainerID(id).map { undecodable[$0.app] == nil } ?? true
         }
     }

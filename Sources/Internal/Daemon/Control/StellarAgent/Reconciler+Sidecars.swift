@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -8,7 +9,7 @@ import StellarSystem
 /// sidecar records which container it has joined, and is replaced when another one runs. The exception is an owner that
 /// configures its network, such as a VPN client. It gets a new namespace at each start, and its sidecars restart to join it.
 extension Reconciler {
-    /// How often a sidecar checks whether its owner has finished starting.
+    /// How often a sidecar that waits for its owner checks whether it is still wanted itself.
     private static let ownerInterval = Duration.milliseconds(50)
 
     /// Returns the network that a sidecar should be in, after waiting for any step of its owner that is in progress.
@@ -23,7 +24,7 @@ extension Reconciler {
                 return SharedNetwork(owner: owner, instance: container.instance)
             }
             guard slot.id.isTemporary || machines[slot.id]?.desired != nil else { break }
-            try await clock.sleep(for: Self.ownerInterval)
+            try await waitForSlotChange(until: clock.now + Self.ownerInterval)
         }
         return nil
     }

@@ -1,21 +1,28 @@
 import Logging
 package import StellarCore
+import StellarPlanning
 import StellarState
 package import StellarStore
 import StellarSystem
 
 /// Publishes the status of this node and its replicas.
 extension Reconciler {
-    /// Status changes are batched for this long, because a starting replica changes state several times in quick succession.
+    /// The longest that status changes are batched, because a starting replica changes state several times in quick succession.
     static let statusDelay = Duration.milliseconds(200)
 
     /// Publishes replica status whenever it changes, until cancelled.
     package nonisolated func reportStatus() async {
         let controller = Controller(failure: "cannot report replica status", clock: clock, logger: logger)
         await controller.run(on: [statusChangeFeed], waitsFirst: true) {
-            try await clock.sleep(for: Self.statusDelay)
+            try await waitForMoreChanges()
             try await publishStatus()
         }
+    }
+
+    /// Waits while a replica is about to change again, for at most ``statusDelay``.
+    private func waitForMoreChanges() async throws {
+        let end: ContinuousClock.Instant = clock.now + Self.statusDelay
+        while clock.now < end, machines.values.contains(where: \.isChanging) { try await waitForSlotChange(until: end) }
     }
 
     /// Writes the statuses, and announces whether they are up to date.
@@ -58,6 +65,10 @@ extension Reconciler {
 
     /// Writes the replica statuses that have changed, and returns the new entries.
     func writeStatus() async throws -> [StoreEntry] {
+        try await statusLock.withLock { try await self.writeStatusInTurn() }
+    }
+
+    private func writeStatusInTurn() async throws -> [StoreEntry] {
         let changes = statusChanges()
         return changes.isEmpty ? [] : try await store.write(changes, durability: .lazy)
     }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -12,7 +13,7 @@ struct LingeringReplica {
 
 /// Stops services in the reverse order of `depends_on`, so that a worker can still save its work when it is told to stop.
 extension Reconciler {
-    /// How often to look whether other replicas have exited.
+    /// How often to look whether replicas on other nodes have exited.
     static let exitInterval = Duration.milliseconds(50)
 
     /// Tells the state machine of a replica that it is no longer wanted, unless it must wait for its dependents.
@@ -20,7 +21,7 @@ extension Reconciler {
     /// - Parameter app: The spec that the replica belonged to.
     func unassign(_ id: ContainerID, from app: App?) {
         guard lingering[id] == nil else { return }
-        let placed = Set(cache.current.apps[id.app]?.placed.assignment.entries.map(\.slot.service) ?? [])
+        let placed: Set<String> = cache.current.apps[id.app]?.activeServices ?? []
         let dependents = (app?.services ?? []).filter {
             $0.job == nil && !placed.contains($0.name) && app?.dependencies(of: $0.name).contains(id.service) == true
         }
@@ -49,7 +50,7 @@ extension Reconciler {
         while let replica = lingering[id], clock.now < replica.deadline,
             await isStopping(replica.dependents, of: id.app)
         {
-            guard (try? await clock.sleep(for: Self.exitInterval)) != nil else { return [] }
+            guard (try? await waitForSlotChange(until: clock.now + Self.exitInterval)) != nil else { return [] }
         }
         if lingering.removeValue(forKey: id) != nil { send(id) { $0.apply(nil) } }
         guard machines[id] != nil else { return [] }
@@ -61,7 +62,7 @@ extension Reconciler {
         // A daemon that has only just gone may be restarting, and its containers keep running.
         let nodes = await volumes.nodes.nodes().filter { $0.isAvailable || $0.lastSeen < NodeView.leaveGrace }
         let available = Set(nodes.map(\.id))
-        let assignment = cache.current.apps[app]?.placed.assignment
+        let assignment = cache.current.apps[app]?.activeAssignment
         func isLeaving(_ id: ContainerID, from node: String) -> Bool {
             id.app == app && services.contains(id.service) && assignment?[id] != node
         }

@@ -1,6 +1,8 @@
 import Logging
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
+import StellarSystem
 
 /// Temporary containers, those of `sctl run` and of job runs. They are not replicas and have no state machine. After a crash,
 /// the daemon removes those of `sctl run`.

@@ -1,5 +1,6 @@
 package import Logging
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 package import StellarSystem
@@ -40,6 +41,8 @@ package actor Reconciler {
     package nonisolated let logger: Logger
     package nonisolated let queue = JobQueue()
     let recoveryLock = AsyncLock()
+    /// Held while statuses are written, so that an older status cannot overtake a newer one.
+    let statusLock: AsyncLock = AsyncLock()
     let watchers = SlotWatchers()
     /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases
@@ -57,12 +60,18 @@ package actor Reconciler {
     /// The status of each job on this node. A job's replica has no container, and so no state machine.
     var jobStatuses: [ContainerID: SlotStatus] = [:]
     var plannedChecks: [ContinuousClock.Instant: [PlannedCheck]] = [:]
+    /// The alarms of the tasks in ``waitForSlotChange(until:)``.
+    var slotAlarms: [Alarm] = []
     private var generation = 0
     /// The version of each app that was last applied to the state machines.
     package var applied: [String: AppVersion] = [:]
     /// The spec of each app that has replicas here, as it was last applied.
     var appliedSpecs: [String: App] = [:]
     var lingering: [ContainerID: LingeringReplica] = [:]
+    /// The spec of each container here that `stop` keeps. Once it has stopped, it has no state machine.
+    var stopped: [ContainerID: SpecificationHash] = [:]
+    /// Held while a container starts, or has a task only so that its files can be copied.
+    let starts: KeyedLock<ContainerID> = KeyedLock()
     /// Apps whose latest version still has to be reconciled on this node.
     package var pending: Set<String> = []
     /// The number of user commands in progress for each app. Background reconciliation skips these apps, because each command

@@ -1,5 +1,6 @@
 import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 
 extension AppError {
     /// Wraps any error as an `AppError`, with the status code and message that `StellarError(of:)` gives it.

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -66,28 +67,6 @@ struct AppWriter {
             revision: records.revision,
             others: written + records.entries.filter { !replaced.contains($0.key) }
         )
-    }
-
-    /// Applies a command that needs no new images to the app's current state, and writes the result. Retries after a conflict.
-    func commit(
-        _ request: ChangeRequest
-    ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
-        let (command, name) = (request.command, request.command.app)
-        for _ in 0..<Self.maximumAttempts {
-            let placement =
-                if case .delete = command { PlacementInput(nodes: []) } else {
-                    await context.scheduler.input(for: name)
-                }
-            let cache = context.cache.current
-            let desired = try CommandChecks(context: context).plan(request, from: cache.apps[name], placement).first
-            // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
-            // be removed.
-            let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
-            if let records = try await write(desired, for: command, by: request.requester, after: basis) {
-                return (cache.apps[name], desired, records)
-            }
-        }
-        throw AppError.tooManyConflicts(name)
     }
 
     // The `record` methods complete a command's new state, and return the writes that go with it.
@@ -209,6 +188,9 @@ struct AppWriter {
         {
             changes += AppHistory(of: name, in: context.store).mark(previous.release, failure: failure.reason)
         }
+        if let release = previous?.lateSuccess {
+            changes += AppHistory(of: name, in: context.store).mark(release, failure: "")
+        }
         guard try await write(changes, of: name, after: basis) != nil else { return }
         logEvents(from: previous, to: desired)
         if previous?.rollout != nil, desired.hasSucceeded { logSuccess(of: name) }
@@ -235,6 +217,9 @@ struct AppWriter {
         }
         guard try await write(claims + changes, of: name, after: basis) != nil else { return nil }
         logEvents(from: previous, to: desired)
+        for (service, text) in desired.rollout == nil ? desired.describeLapses(since: previous) : [] {
+            context.events.add(.jobLapsed, of: "\(name).\(service)", text)
+        }
         return context.store.records(of: name)
     }
 

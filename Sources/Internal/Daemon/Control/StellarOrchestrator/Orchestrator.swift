@@ -1,5 +1,6 @@
 package import Logging
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 package import StellarSystem
@@ -12,6 +13,7 @@ package final class Orchestrator: Sendable {
 
     package let context: OrchestratorContext
     package let commands: CommandRunner
+    package let rollbacks: Rollbacks
     package let secrets: SecretCommands
     package let restarts: ReplicaRestarter
     package let maintenance: NodeMaintenance
@@ -21,8 +23,10 @@ package final class Orchestrator: Sendable {
 
     package init(_ context: OrchestratorContext) {
         self.context = context
-        rollouts = RolloutController(context: context)
-        commands = CommandRunner(context: context, rollouts: rollouts)
+        let pending: PendingCommands = PendingCommands(context: context)
+        rollouts = RolloutController(context: context, queue: pending.queue)
+        commands = CommandRunner(context: context, pending: pending, rollouts: rollouts)
+        rollbacks = Rollbacks(commands: commands)
         secrets = SecretCommands(context: context)
         restarts = ReplicaRestarter(context: context)
         standby = StandbyController(context: context)
@@ -72,6 +76,9 @@ package protocol OrchestratorEnvironment: NodeDirectory {
     func firewalled(_ ports: [PublishedPort], on nodes: Set<String>) async -> [String: Set<String>]
     /// Looks up host paths on all nodes. The result has an entry for each node that responded.
     func findHostPaths(_ paths: [String]) async -> [String: HostPathContents]
+    /// Measures the memory of these nodes, and of those of `replicas` that they run. The result has an entry for each node
+    /// that responded.
+    func memory(of replicas: [ContainerID], on nodes: [NodeView]) async -> [String: NodeMemory]
     /// Sends a replica the GET request that the proxy would, and returns the status code; nil if there is no response.
     func httpStatus(of endpoint: Endpoint, at address: IPv4Address, within timeout: Duration) async -> Int?
     /// Whether a replica accepts a TCP connection.
@@ -110,8 +117,8 @@ package final class OrchestratorContext: Sendable {
     let clock: HostClock
     let random: RandomSource
     let logger: Logger
-    /// See ``backUpApps(with:)``.
-    let appBackup = Mutex<AppBackup?>(nil)
+    /// nil until the daemon has called ``connect(_:)``.
+    let backups: Mutex<(any AppBackups)?> = Mutex(nil)
     /// Per-app lock, so that this node runs only one command at a time for each app.
     private let locks = KeyedLock<String>()
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -142,7 +143,9 @@ extension ObsoleteRecords {
     init(in store: some StoreBackend) {
         for entry in store.entries(in: Tables.rollouts) {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
-            add(entry, of: key.app, writtenAfter: key.revision, in: store) { _ in true }
+            add(entry, of: key.app, writtenAfter: key.revision, in: store) { _ in
+                store.records(of: key.app)?.needs(entry) != true
+            }
             // Without a deploy, the changes of a secret would pile up.
             guard let records = key.sequel == nil ? nil : store.records(of: key.app), let status = records.status,
                 status.origin == store.node, key.revision == records.statusKey.revision,

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -104,7 +105,8 @@ struct Witnesses {
         }
     }
 
-    private func publish(_ app: String, unless known: AppRecords?) async {
+    /// Sends an app's records to its witnesses, unless they are still `known`.
+    func publish(_ app: String, unless known: AppRecords?) async {
         guard let records = context.store.records(of: app), records != known else { return }
         let witnesses = Self.of(app, among: await context.nodes())
         _ = await call(witnesses, needing: (witnesses.count + 1) / 2) { try await $0.store(records) }

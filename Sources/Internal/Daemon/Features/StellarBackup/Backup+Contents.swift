@@ -1,6 +1,6 @@
 import StellarAPI
 import StellarCore
-import StellarState
+import StellarPlanning
 import SwiftProtobuf
 
 /// The lists of what a backup has and lacks, as tags of its manifest. Tags appear on restic's command line, so they never quote

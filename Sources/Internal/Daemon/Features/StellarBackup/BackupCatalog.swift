@@ -251,8 +251,12 @@ extension BackupRepository {
 
     /// Throws if the location has only backups whose format is too old. Beside newer ones they are ignored, so that one forged
     /// snapshot cannot prevent a restore.
-    func catalog() async throws -> BackupCatalog {
-        let found = try await listing()
+    func catalog() async throws -> BackupCatalog { try catalog(of: await listing()) }
+
+    /// Like ``catalog()``, but also throws if the location is locked, or if this node cannot write to it.
+    func catalogForWriter() async throws -> BackupCatalog { try catalog(of: await listingForWriter()) }
+
+    private func catalog(of found: Listing) throws -> BackupCatalog {
         let catalog = BackupCatalog(found.snapshots, hasDamage: found.hasDamage)
         guard catalog.unsupported.isEmpty || !catalog.backups.isEmpty else {
             throw StellarError(
@@ -281,7 +285,9 @@ extension BackupRepository {
         let encoder = JSONEncoder()
         // A stable order lets restic deduplicate it.
         encoder.outputFormatting = .sortedKeys
-        let json = ByteBuffer(bytes: try encoder.encode(manifest))
+        var stored: BackupManifest = manifest
+        for index in stored.volumes.indices { stored.volumes[index].fingerprint = nil }
+        let json = ByteBuffer(bytes: try encoder.encode(stored))
         guard json.readableBytes <= Self.maximumManifestSize else {
             throw StellarError(.resourceExhausted, "the cluster state is larger than 1 GiB; remove unused apps")
         }

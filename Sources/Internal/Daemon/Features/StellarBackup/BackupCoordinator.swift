@@ -48,18 +48,7 @@ package final class BackupCoordinator: Sendable {
     package init(context: BackupContext) {
         self.context = context
         retirement = RetirementWatch(context: context)
-        context.apps.context.backUpApps { [weak self] scope, note in
-            guard let self else { throw CancellationError() }
-            // The user who deploys gets no access to the backup, so the deploy role is enough.
-            return try await backUp(
-                app: scope.app,
-                only: scope.volumes,
-                by: .daemon,
-                isBeforeDeploy: true,
-                report: { _ in },
-                onWait: { note("\(Self.waitingForDeletion).") }
-            ).id
-        }
+        context.apps.context.connect(BackupsBeforeDeploys(coordinator: self))
     }
 
     private var store: ReplicatedStore { context.cluster.store }
@@ -199,7 +188,7 @@ package final class BackupCoordinator: Sendable {
     /// Backs up one app, or only some of its volumes. Throws unless all of that was saved.
     ///
     /// - Parameter isBeforeDeploy: whether to accept that host paths wait for the operator, which has its own alert.
-    private func backUp(
+    func backUp(
         app: String,
         only volumes: [VolumeID]? = nil,
         by requester: Requester,
@@ -216,7 +205,6 @@ package final class BackupCoordinator: Sendable {
             let session = try context.session(at: context.settings().location, for: requester)
             // A deletion can also begin between two parts of the backup.
             return try await session.waitingForLock(briefly: volumes != nil, onWait: onWait) {
-                try await session.repository.testWriting()
                 let (backup, error) = try await makeBackup(
                     of: app,
                     only: volumes,
@@ -292,10 +280,15 @@ package final class BackupCoordinator: Sendable {
     /// Prepares to write to the repository, and returns its backups.
     private func open(_ session: BackupSession, series: Int64, isForOneApp: Bool = false) async throws -> BackupCatalog
     {
-        // Each start of restic takes half a second, so these two run side by side.
-        async let unlocked = isForOneApp ? [] : session.performEverywhere(RemoveStaleLocks())
-        let stored = try await session.repository.catalog()
-        _ = await unlocked
+        let stored: BackupCatalog
+        if isForOneApp {
+            stored = try await session.repository.catalogForWriter()
+        } else {
+            // Each start of restic takes half a second, so these two run side by side.
+            async let unlocked = session.performEverywhere(RemoveStaleLocks(sweeper: context.own))
+            stored = try await session.repository.catalog()
+            _ = await unlocked
+        }
         await retirement.notice(stored, settings: try context.settings())
         if let problem = retirement.problem { session.warn(problem) }
         let catalog = context.view(of: stored)

@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -198,9 +199,6 @@ struct BackupWorker {
 }
 
 extension DesiredApp {
-    /// Whether the rollout has jobs or `pre_start` steps, such as migrations, that have not run yet.
-    var hasPendingSteps: Bool { rollout?.stages.values.contains(where: { !$0.steps.isEmpty }) ?? false }
-
     /// Ignores replica counts and placement.
     fileprivate func hasSameVersion(as other: DesiredApp) -> Bool {
         var scaled = pinned

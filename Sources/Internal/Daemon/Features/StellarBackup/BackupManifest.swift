@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Describes one backup. It is stored last, so a backup that was interrupted has none and does not count.
 struct BackupManifest: Sendable, Codable {

@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// The volumes, host paths and dumps to back up for one app. All of its data is saved, replaced by a dump, or listed in ``notCovered``.
 struct BackupPlan: Sendable {
@@ -90,7 +90,7 @@ struct BackupPlan: Sendable {
 
     private mutating func addDumps(of desired: DesiredApp) {
         let app = desired.app
-        let running = desired.placed.assignment.entries
+        let running = desired.activeAssignment.entries
         let replacing = app.replacingServices(among: Set(running.map(\.slot.service)))
         for service in app.services where service.backup.commands != nil {
             let replicas = running.filter { $0.slot.service == service.name }

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarAgent
+import StellarPlanning
 import StellarState
 
 /// Decides which backups to keep.

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -57,7 +58,7 @@ struct BackupRun {
     ) async throws {
         let context = session.context
         self.session = session
-        backup = context.newBackup(of: scope, series: series, after: catalog)
+        backup = context.newBackup(id: context.newBackupID(), of: scope, series: series, after: catalog)
         let plans = context.plans(of: scope)
         if let scope, plans.isEmpty {
             throw StellarError(.notFound, "app \(quoted(scope)) not found (see: \(Remedy("ls")))")
@@ -155,10 +156,12 @@ struct BackupRun {
 }
 
 extension BackupContext {
+    func newBackupID() -> String { randomText(bytes: 5) }
+
     /// A backup that starts now, of one app or with nil of the cluster.
-    func newBackup(of scope: String?, series: Int64, after catalog: BackupCatalog) -> BackupCatalog.Backup {
+    func newBackup(id: String, of scope: String?, series: Int64, after catalog: BackupCatalog) -> BackupCatalog.Backup {
         var backup = BackupCatalog.Backup(
-            id: randomText(bytes: 5),
+            id: id,
             time: clock.unixSeconds,
             series: series,
             isComplete: false,

@@ -26,11 +26,19 @@ struct TestLocation: BackupTask {
     }
 }
 
+/// Removes the locks that a node's dead processes have left, and those that have expired.
 struct RemoveStaleLocks: BackupTask {
     static let kind = "RemoveStaleLocks"
 
+    /// The only node that looks for expired locks, which takes a start of restic; nil for every node.
+    var sweeper: String?
+
     func run(in session: BackupSession) async throws -> Bool {
-        try await session.repository.removeStaleLocks()
+        if sweeper == nil || sweeper == session.context.own {
+            try await session.repository.removeStaleLocks()
+        } else {
+            try await session.repository.removeOwnLocks()
+        }
         return true
     }
 }

@@ -35,7 +35,7 @@ extension BackupSession {
 extension BackupContext {
     static let tasks: [any BackupTask.Type] = [
         TestLocation.self, RemoveStaleLocks.self, SaveVolumes.self, SaveDump.self, SaveImages.self, RestoreData.self,
-        TestHostPaths.self, SaveHostPath.self, SaveHostMounts.self, RestoreHostMounts.self,
+        TestHostPaths.self, SaveHostPath.self, SaveHostMounts.self, RestoreHostMounts.self, DownloadAndSave.self,
     ]
 
     /// Runs a task for another node, and returns its output as JSON.

@@ -60,7 +60,8 @@ struct GatewayRequest: Sendable {
                 values[String(name)] = PercentEncoding.decode(String(pair[name.endIndex...].dropFirst()))
             }
         } else if !body.isEmpty {
-            guard let members = (try? JSONReader.read(body, maximumSize: Self.maximumBodyBytes))?.objectMembers else {
+            let root: JSONNode? = try? JSONReader.read(TextFile(body).validated(), maximumSize: Self.maximumBodyBytes)
+            guard let members = root?.objectMembers else {
                 throw RPCError(.invalidArgument, "the body must be a JSON object")
             }
             for member in members {

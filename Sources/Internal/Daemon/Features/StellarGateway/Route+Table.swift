@@ -183,17 +183,27 @@ extension Route {
         type: "integer",
         summary: "The number of past lines of each replica. The default is 100."
     )
+    private static let since: Parameter = Parameter(
+        name: "since",
+        summary: "Omits the lines before this time, such as `2026-12-23T14:30:00Z`."
+    )
+    private static let until: Parameter = Parameter(name: "until", summary: "Omits the lines after this time.")
+    private static let contains: Parameter = Parameter(
+        name: "contains",
+        summary:
+            "Only the lines with this exact text, of up to 256 bytes. `last` then counts the matches of all replicas."
+    )
 
     private static let logRoutes: [Route] = [
         .events(
             "/v1/apps/{name}/logs",
             summary: "Streams the output of an app, service or replica, as the events `lines` and `missing`.",
-            parameters: [last, follow]
+            parameters: [last, follow, since, until, contains]
         ) { try await streamLog(Methods.Replicas.logs, $0, to: $1) },
         .events(
             "/v1/events",
             summary: "Streams the cluster's events, in the same form as logs.",
-            parameters: [.init(name: "name", summary: "Only the events of this app."), last, follow]
+            parameters: [.init(name: "name", summary: "Only the events of this app."), last, follow, since, until]
         ) { try await streamLog(Methods.Replicas.events, $0, to: $1) },
         .events(
             "/v1/jobs/{name}/logs",
@@ -218,14 +228,27 @@ extension Route {
     )
         async throws
     {
-        let request = ReplicaLogsRequest.with {
+        var request = ReplicaLogsRequest.with {
             $0.names = call["name"].isEmpty ? [] : [call["name"]]
             $0.last = UInt32(call["last"]) ?? 100
             $0.follow = call["follow"] == "true"
         }
+        if let since = try time("since", of: call) { request.since = since }
+        if let until = try time("until", of: call) { request.until = until }
+        let search: LogTextSearch? = try LogTextSearch(for: call["contains"], preparing: &request)
         try await call.stream(method, request) { (response: ReplicaLogsResponse) in
-            try await sendLines(response.records, missing: response.missing, to: send)
+            let records: [ReplicaLogRecord] = try search?.add(response) ?? response.records
+            try await sendLines(records, missing: response.missing, to: send)
         }
+        if let search { try await sendLines(search.finish(), missing: [], to: send) }
+    }
+
+    private static func time(_ name: String, of call: RouteCall) throws -> Google_Protobuf_Timestamp? {
+        guard !call[name].isEmpty else { return nil }
+        guard let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(call[name])\"") else {
+            throw RPCError(.invalidArgument, "\(name) must be a time such as 2026-12-23T14:30:00Z")
+        }
+        return time
     }
 
     private static func sendLines(

@@ -1,5 +1,6 @@
 package import StellarAPI
 import StellarCore
+import StellarPlanning
 package import StellarState
 import SwiftProtobuf
 

@@ -1,5 +1,6 @@
 package import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarState
 import SwiftProtobuf
 

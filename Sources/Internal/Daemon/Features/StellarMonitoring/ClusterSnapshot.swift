@@ -2,6 +2,7 @@ package import StellarAPI
 package import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 package import StellarState
 
 /// This node's view of the cluster at one moment. Alerts, risks and metrics are pure functions of the snapshot.

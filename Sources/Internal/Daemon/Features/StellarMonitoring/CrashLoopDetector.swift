@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Finds the replicas of this node that keep crashing. A replica's status alone does not show this, because its count of
 /// consecutive restarts starts again after a run of ten seconds.

@@ -1,6 +1,7 @@
 package import StellarAPI
 import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 import SwiftProtobuf
 
 /// Metrics in the Prometheus text exposition format, version 0.0.4.

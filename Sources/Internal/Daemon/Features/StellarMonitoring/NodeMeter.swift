@@ -2,6 +2,7 @@ import Logging
 package import StellarAPI
 package import StellarAgent
 import StellarCore
+import StellarPlanning
 package import StellarProxy
 import StellarRuntime
 import StellarState

@@ -1,6 +1,7 @@
 package import Logging
 package import StellarCore
 package import StellarNet
+package import StellarPlanning
 package import StellarState
 package import StellarSystem
 

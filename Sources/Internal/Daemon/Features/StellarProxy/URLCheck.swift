@@ -2,7 +2,8 @@ package import StellarCore
 package import StellarNet
 package import StellarOrchestrator
 package import StellarPeers
-package import StellarState
+package import StellarPlanning
+import StellarState
 import StellarStore
 import StellarSystem
 
@@ -84,7 +85,7 @@ package struct URLCheck: Sendable {
     }
 
     /// The response of one of the route's replicas; nil if there is none, if it speaks only HTTP/2, or for a redirect.
-    private func responseOfReplica(at place: ProxyRoutes.Place) async -> URLReport.Response? {
+    private func responseOfReplica(at place: ProxyPlace) async -> URLReport.Response? {
         guard let route = await proxy.routes.routes[place], let backend = route.backends.first,
             route.options.upstream != .h2c, route.options.redirect == nil
         else { return nil }
@@ -122,7 +123,7 @@ package struct URLCheck: Sendable {
 
     private func port(isSecure: Bool) -> Int { isSecure ? proxy.settings.httpsPort : proxy.settings.httpPort }
 
-    private func url(of place: ProxyRoutes.Place, isSecure: Bool) -> String {
+    private func url(of place: ProxyPlace, isSecure: Bool) -> String {
         let port = port(isSecure: isSecure)
         let suffix = port == (isSecure ? 443 : 80) ? "" : ":\(port)"
         return "\(isSecure ? "https" : "http")://\(place.host)\(suffix)\(place.path)"

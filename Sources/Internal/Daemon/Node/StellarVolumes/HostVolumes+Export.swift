@@ -1,8 +1,8 @@
 package import NIOCore
 package import StellarAgent
 package import StellarCore
+package import StellarPlanning
 package import StellarRuntime
-package import StellarState
 import StellarSystem
 
 extension HostVolumes {

@@ -3,6 +3,7 @@ package import Logging
 import NIOCore
 package import StellarAgent
 package import StellarCore
+package import StellarPlanning
 package import StellarRuntime
 package import StellarState
 import StellarSystem
@@ -189,6 +190,11 @@ package struct HostVolumes: VolumeBackend {
         try await uploader.withCapture(of: volumes, token: token) { try await body($0) }
     }
 
+    package func findEqualData(of volume: VolumeID, on node: NodeView, token: String) async throws -> EqualData? {
+        let receiver: any TransferReceiver = receivers.receiver(of: volume, on: node, token: token)
+        return try await uploader.findEqualData(of: volume, on: node.id, receiver: receiver, token: token)
+    }
+
     package func send(
         _ volume: VolumeID,
         to node: NodeView,
@@ -214,6 +220,15 @@ package struct HostVolumes: VolumeBackend {
         try await onDisk { $0.status(in: $0.folders.home(id)) }.map { $0.snapshot ?? "" }
     }
 
+    /// The digest of the names and attributes in the data that the transfer `snapshot` wrote; nil if that data is not here.
+    ///
+    /// - Parameter token: the current transfer, whose data is still in the staging area.
+    package func digest(of id: VolumeID, snapshot: String, token: String) async throws -> [UInt8]? {
+        if snapshot == token { return try await VolumeDigest.of(folders.staged(id, token: token))?.bytes }
+        guard try await self.snapshot(of: id) == snapshot else { return nil }
+        return try await VolumeDigest.of(folders.home(id))?.bytes
+    }
+
     /// The disk space that volumes and trash items use, in bytes.
     ///
     /// - Parameter isEstimate: Returns after about a second, and leaves out the sizes that are not known by then.
@@ -228,9 +243,9 @@ package struct HostVolumes: VolumeBackend {
             trees[item.id] = SizeCache.Tree(path: "\(folders.trash)/\(item.id)/data")
         }
         if isEstimate { return await sizeCache.estimates(of: trees) }
-        var sizes: [String: UInt64] = [:]
-        for (id, tree) in trees { sizes[id] = try await sizeCache.measure(tree) }
-        return sizes
+        return try await sizeCache.measure(trees) { [folders] in
+            try await VolumeFolders.sizes(of: $0, in: folders.directory)
+        }
     }
 
     /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarBackup
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

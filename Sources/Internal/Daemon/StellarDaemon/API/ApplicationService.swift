@@ -3,6 +3,8 @@ import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
+import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -70,7 +72,8 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.stop) {
                 (request: ApplicationStopRequest, writer, call) in
                 try await respond(writer, to: call, removing: request.name) {
-                    try await apps.commands.run(.stop(request.name), by: $0, $1)
+                    let command: AppCommand = request.discardContainers ? .down(request.name) : .stop(request.name)
+                    try await apps.commands.run(command, by: $0, $1)
                 }
             },
             .serverStreaming(StellarMethods.Application.start) {
@@ -149,7 +152,7 @@ struct ApplicationService: Sendable {
         _ request: ApplicationCreateRequest,
         by requester: Requester,
         note: (String) async throws -> Void,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws {
         try await checkRegistries(of: request, for: requester)
         var change = try await apps.change(for: request, by: requester, note: note)
@@ -177,7 +180,7 @@ struct ApplicationService: Sendable {
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
         removing removed: String? = nil,
-        _ command: @escaping @Sendable (Requester, @escaping ProgressHandler) async throws -> Void
+        _ command: @escaping @Sendable (Requester, @escaping CommandProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
         let before = Array(apps.context.cache.current.apps.values)
@@ -186,8 +189,12 @@ struct ApplicationService: Sendable {
             let requester = try permissions.requester(of: call)
             try await ProgressRelay.run({ try await command(requester, $0) }) { event in
                 outcome.add(event)
-                if event.finding == nil { try await writer.send(event.message(own: node)) }
-                if case .note(let text) = event.finding { try await writer.send(.with { $0.message = text }) }
+                switch event {
+                case .replica(let replica): try await writer.send(replica.message(own: node))
+                case .note(let text): try await writer.send(.with { $0.message = text })
+                case .live(let report): try await writer.send(.with { $0.live = ApplicationLive(report) })
+                case .warning, .portChange, .url: break
+                }
             }
             if removed != nil { outcome.requireRemoval() }
             if let name = app ?? removed.flatMap({ Selection($0)?.app }),

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarRPCProtobuf

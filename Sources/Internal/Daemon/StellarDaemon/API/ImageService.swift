@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -32,7 +33,7 @@ struct ImageService: Sendable {
                 .bidirectional(Methods.push) { (requests: RPCRequests<ImagesPushRequest>, responses, call) in
                     var iterator = requests.makeAsyncIterator()
                     let start = try await iterator.next()?.start ?? ImagesPushStart()
-                    call.subject = start.name
+                    try call.accept(start)
                     let push = ImagePush(keeper: keeper, requests: requests, responses: responses)
                     try await push.run(start, by: permissions.requester(of: call))
                 },
@@ -206,7 +207,7 @@ struct ImageService: Sendable {
         }
         guard !order.dryRun, !plan.images.isEmpty else { return plan }
         let unaccepted: Set<String> = Set(plan.onlyCopies).subtracting(order.acceptedOnlyCopies)
-        if let image = plan.images.first(where: { unaccepted.contains($0.digest) }) {
+        if !order.acceptAnyOnlyCopy, let image = plan.images.first(where: { unaccepted.contains($0.digest) }) {
             throw StellarError(
                 .failedPrecondition,
                 "nothing was removed, because the cluster has the only copy of \(ImageReference.shown(image.name)). "

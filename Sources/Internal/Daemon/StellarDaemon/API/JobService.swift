@@ -4,6 +4,7 @@ import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

@@ -4,6 +4,7 @@ import StellarHost
 import StellarMonitoring
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarState
 import SwiftProtobuf

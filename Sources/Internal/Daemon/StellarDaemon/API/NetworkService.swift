@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarHost
 import StellarNet
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarState

@@ -1,12 +1,14 @@
-package import StellarAPI
+import StellarAPI
 import StellarCore
+import StellarPlanning
+import StellarState
 
 extension NetworkNodeChange {
     /// The longest node name. Each message of the response repeats the name.
     private static let maximumNameBytes = 255
 
     /// Describes the ports that this change would make public or close, and its effect on the node's replicas.
-    package func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
+    func preview(among nodes: [PortNode], cache: LiveAppCache) throws -> NetworkPortPreview {
         guard node.utf8.count <= Self.maximumNameBytes else {
             throw StellarError(.invalidArgument, "a node's name can have at most \(Self.maximumNameBytes) bytes")
         }
@@ -49,21 +51,5 @@ extension NetworkNodeChange {
         }
         let group = hasTunnels ? NodeGroups.choose(for: node, isPublic: isPublic, among: peers) : NodeGroups.main
         return PortNode(Node(id: node, address: "", labels: [NodeGroups.label: group]), isPublic: isPublic)
-    }
-}
-
-extension DesiredApp {
-    fileprivate func hasReplicas(outsideGroupOn node: PortNode) -> Bool {
-        app.services.contains {
-            $0.staysInGroup && !$0.isGlobal && !allows($0, on: node) && nodes(of: $0.name).contains(node.id)
-        }
-    }
-
-    /// The replicas of global services that a node's labels rule out. A service that suits no other node keeps its replica.
-    func globalReplicas(leaving node: PortNode, for others: [PortNode]) -> [ContainerID] {
-        assignment.replicas(on: node.id).filter { id in
-            guard let service = app.service(named: id.service), service.isGlobal else { return false }
-            return !allows(service, on: node) && others.contains { allows(service, on: $0) }
-        }
     }
 }

@@ -3,6 +3,7 @@ import StellarAgent
 import StellarCore
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarState
@@ -47,7 +48,8 @@ struct NodeMaintenanceMethods: Sendable {
                     "invalid change \(number): use 0 (none), 1 (cordon), 2 (uncordon) or 3 (drain)"
                 )
             }
-            let replicas = try await apps.maintenance.replicas(on: request.node)
+            let mayMove: Bool = request.change == .drain || request.change == .none
+            let replicas = try await apps.maintenance.replicas(on: request.node, findsObstacles: mayMove)
             return ClusterScheduleResponse.with { response in
                 response.scheduling = apps.context.store.schedule(of: request.node)?.rawValue ?? ""
                 response.replicas = replicas.map { replica in

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState

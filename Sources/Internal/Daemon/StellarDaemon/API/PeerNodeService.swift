@@ -55,6 +55,9 @@ struct PeerNodeService: Sendable {
                 let contents = try await hostPaths?.find(request.paths) ?? [:]
                 return PeerNodeHostPathsResponse.with { $0.contents = contents }
             },
+            .unary(StellarMethods.PeerNode.memory) { (request: PeerNodeMemoryRequest, _) in
+                meter.map { request.response(namespace: $0.namespace) } ?? PeerNodeMemoryResponse()
+            },
             .unary(StellarMethods.PeerNode.lease) { (request: PeerNodeLeaseRequest, _) in
                 let sent = MonotonicTime(nanoseconds: request.sent)
                 let refused = await lease(try request.decoded(), request.node, sent)

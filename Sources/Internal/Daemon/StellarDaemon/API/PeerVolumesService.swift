@@ -5,6 +5,7 @@ import StellarAgent
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -32,12 +33,8 @@ struct PeerVolumesService: Sendable {
                 .serverStreaming(StellarMethods.PeerVolumes.perform) { (request: PeerVolumeRequest, writer, call) in
                     try await perform(request, by: permissions.requester(of: call), writer)
                 },
-                .unary(StellarMethods.PeerVolumes.snapshot) { (transfer: PeerVolumeTransfer, _) in
-                    var response = PeerVolumeSnapshotResponse()
-                    if let token = try await host.snapshot(of: try await volume(of: transfer)) {
-                        response.token = token
-                    }
-                    return response
+                .unary(StellarMethods.PeerVolumes.snapshot) { (request: PeerVolumeSnapshotRequest, _) in
+                    try await snapshot(request)
                 },
                 .bidirectional(StellarMethods.PeerVolumes.receive) { requests, responses, _ in
                     try await receive(requests, responses)
@@ -83,12 +80,27 @@ struct PeerVolumesService: Sendable {
     }
 
     /// Checks that this node expects the transfer.
-    private func volume(of transfer: PeerVolumeTransfer) async throws -> VolumeID {
-        guard let id = VolumeID(transfer.volume), VolumeTransfer.isToken(transfer.token) else {
+    private func incomingVolume(_ name: String, token: String) async throws -> VolumeID {
+        guard let id = VolumeID(name), VolumeTransfer.isToken(token) else {
             throw RPCError(.invalidArgument, "invalid volume transfer")
         }
-        try await node.reconciler.volumes.checkIncoming(id, token: transfer.token)
+        try await node.reconciler.volumes.checkIncoming(id, token: token)
         return id
+    }
+
+    private func snapshot(_ request: PeerVolumeSnapshotRequest) async throws -> PeerVolumeSnapshotResponse {
+        let id: VolumeID = try await incomingVolume(request.volume, token: request.token)
+        var response: PeerVolumeSnapshotResponse = PeerVolumeSnapshotResponse()
+        if let token = try await host.snapshot(of: id) { response.token = token }
+        if !request.digestOf.isEmpty {
+            response.digest = Data(
+                try await host.digest(of: id, snapshot: request.digestOf, token: request.token) ?? []
+            )
+        }
+        if request.wantsCompressions {
+            response.compressions = await TransferMode.Compression.installed().map(\.rawValue)
+        }
+        return response
     }
 
     private func receive(
@@ -102,7 +114,16 @@ struct PeerVolumesService: Sendable {
         guard let start = try await next(), let step = TransferStep(rawValue: start.step) else {
             throw RPCError(.invalidArgument, "the first request must name a step of the transfer")
         }
-        try await host.folders.receive(step, of: try await volume(of: start.transfer), token: start.transfer.token) {
+        let mode: TransferMode = TransferMode(
+            compression: TransferMode.Compression(rawValue: start.mode.compression),
+            sendsWholeFiles: start.mode.wholeFiles,
+            isBackground: start.mode.background
+        )
+        guard mode.compression != nil || start.mode.compression.isEmpty else {
+            throw RPCError(.invalidArgument, "unknown compression")
+        }
+        let id: VolumeID = try await incomingVolume(start.transfer.volume, token: start.transfer.token)
+        try await host.folders.receive(step, mode: mode, of: id, token: start.transfer.token) {
             try await next().map { ByteBuffer(bytes: $0.data) }
         } output: { bytes in
             try await responses.send(.with { $0.data = Data(bytes) })

@@ -13,7 +13,8 @@ extension RPCMethodHandler {
         .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
             try await withStatus {
                 try call.accept(request)
-                return try call.caller.shown(try await body(request, call.caller))
+                let response: Response = try await body(request, call.caller)
+                return try call.caller.shown(call.visiblePart(of: response))
             }
         }
     }
@@ -39,7 +40,8 @@ extension RPCMethodHandler {
             try await withStatus {
                 try call.accept(request)
                 let requester = try permissions.requester(of: call)
-                return try call.caller.shown(try await body(request, call.caller, requester))
+                let response: Response = try await body(request, call.caller, requester)
+                return try call.caller.shown(call.visiblePart(of: response))
             }
         }
     }
@@ -68,7 +70,8 @@ extension RPCMethodHandler {
         }
     }
 
-    /// Creates a bidirectional streaming handler that converts any daemon error to a gRPC status.
+    /// Creates a bidirectional streaming handler that converts any daemon error to a gRPC status. Unless the method is open to
+    /// limited logins, `body` must pass the start of the stream to `RPCServerCall.accept`.
     static func bidirectional<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ body:

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -39,7 +40,7 @@ struct SecretService: Sendable {
     private func set(
         _ request: SecretsSetRequest,
         by requester: Requester,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws {
         let (app, name) = try Self.parse(request.name)
         guard [!request.value.isEmpty, request.generate, request.fromTrash].count(where: \.self) == 1 else {

@@ -4,6 +4,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Implements the gRPC service `io.stellar.peer.v1.Store`, which other nodes call to sync their stores with this one.
 struct StoreExchangeService: Sendable {

@@ -4,7 +4,7 @@ import StellarRPC
 import StellarState
 import Synchronization
 
-/// Masks secrets in the log records of one call, before a client can search them.
+/// Masks secrets in the log records of one call, and only then searches them, so that a search cannot confirm a guess.
 ///
 /// A value can span the records of a long or slowly written line, so the end of an unfinished line waits for its next part.
 final class ViewerLogs: Sendable {
@@ -20,20 +20,25 @@ final class ViewerLogs: Sendable {
         var held: ReplicaLogRecord
         /// Whether any of the stream's text has been sent.
         var hasBegun: Bool
+        var sieve: LogSieve?
     }
 
     /// The start of the lines that runc and the init process write to a container's log. They quote its command.
     private static let runtimePrefixes: [String] = ["runc create failed", "runc run failed", "[FATAL tini"]
 
     private let mask: @Sendable (_ app: String) -> SecretMask
+    private let literals: LogLiterals?
     private let streams: Mutex<[Stream: StreamState]> = Mutex([:])
 
-    init(mask: @escaping @Sendable (_ app: String) -> SecretMask) { self.mask = mask }
+    init(literals: LogLiterals? = nil, mask: @escaping @Sendable (_ app: String) -> SecretMask) {
+        self.literals = literals
+        self.mask = mask
+    }
 
     /// Returns nil if the caller may read the secrets.
-    convenience init?(for caller: Caller, store: any StoreBackend) {
+    convenience init?(for caller: Caller, store: any StoreBackend, literals: LogLiterals? = nil) {
         guard caller.isViewer else { return nil }
-        self.init { store.secretMask(of: $0) }
+        self.init(literals: literals) { store.secretMask(of: $0) }
     }
 
     func masking(_ records: [ReplicaLogRecord]) -> [ReplicaLogRecord] {
@@ -51,15 +56,24 @@ final class ViewerLogs: Sendable {
             let hadBegun: Bool = previous?.hasBegun ?? false
             let (shown, rest) = mask.masking(text, lacksStart: !hadBegun, lacksEnd: record.partial)
             record.text = Data(rest)
-            let state: StreamState = StreamState(held: record, hasBegun: hadBegun || !shown.isEmpty || !record.partial)
-            streams.withLock { $0[stream] = state }
-            record.text = Data(shown)
-            if Self.runtimePrefixes.contains(where: { shown.starts(with: $0.utf8) }) {
-                record.text = Data(ViewerText.redacting(String(decoding: shown, as: UTF8.self)).utf8)
-            }
-            result.append(record)
+            var state: StreamState = StreamState(
+                held: record,
+                hasBegun: hadBegun || !shown.isEmpty || !record.partial,
+                sieve: previous?.sieve ?? literals.map { LogSieve($0) }
+            )
+            let visible: [UInt8] = Self.hidingCommand(in: shown)
+            let isPartial: Bool = record.partial
+            let isKept: Bool = visible.withUnsafeBytes { state.sieve?.keeps($0, isPartial: isPartial) ?? true }
+            streams.withLock { [state] in $0[stream] = state }
+            record.text = Data(visible)
+            if isKept { result.append(record) }
         }
         return result
+    }
+
+    private static func hidingCommand(in text: [UInt8]) -> [UInt8] {
+        guard runtimePrefixes.contains(where: { text.starts(with: $0.utf8) }) else { return text }
+        return Array(ViewerText.redacting(String(decoding: text, as: UTF8.self)).utf8)
     }
 
     /// Returns the text that is still held back. Call it after the last record.

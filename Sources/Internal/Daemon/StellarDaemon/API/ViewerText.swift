@@ -8,10 +8,9 @@ extension Caller {
     /// Whether the caller has the view role, which may read neither secrets nor the free text of a spec.
     var isViewer: Bool { identity?.role == .view }
 
-    /// A response as the caller may see it. Every unary method of a client returns its response through this.
+    /// A response without the text that the caller's role may not read. Every unary method returns its response through this.
     func shown<Response: Message>(_ response: Response) throws -> Response {
-        let part: Response = visiblePart(of: response)
-        return isViewer ? try ViewerText.redacting(message: part) : part
+        isViewer ? try ViewerText.redacting(message: response) : response
     }
 }
 

@@ -3,6 +3,7 @@ import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -28,9 +29,9 @@ struct VolumeService: Sendable {
                 VolumeOutcome(try await commands.create(request.name, on: request.node.nonEmpty))
             },
             change(Methods.delete) { (request: VolumeDeleteRequest, commands) in
-                let outcomes = try await commands.delete(request.name, on: request.node.nonEmpty)
+                let outcomes = try await commands.delete(request.name, and: request.others, on: request.node.nonEmpty)
                 return .with {
-                    $0.volumes = [request.name]
+                    $0.volumes = [request.name] + request.others
                     $0.nodes = outcomes.map(\.node)
                     $0.notes = outcomes.flatMap(\.notes)
                 }

@@ -2,6 +2,7 @@ import StellarCore
 import StellarNet
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -243,7 +244,7 @@ struct AppExplainer {
     ///
     /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
-        ProxyRoutes(snapshot.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
+        ProxyHosts(snapshot.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
             let holder: String =
                 requester.covers(app: refused.holder) ? "the older app \(refused.holder)" : "an older app"
             return "The proxy routes \(refused.host) to \(holder). Use a different host name."
@@ -266,7 +267,8 @@ struct AppExplainer {
             return lines + ["The rollout continues when a node is back.\(cancel)"]
         }
         let action = rollout.phase.failure?.ending == .rolledBack ? "roll back" : "update"
-        let progress = rollout.slots.isEmpty ? "" : ", with \(count(rollout.slots.count)) left to \(action)"
+        let outdated: Int = desired.replicas.count { $0.standing == .outdated }
+        let progress = outdated == 0 ? "" : ", with \(count(outdated)) left to \(action)"
         let stages = rollout.stages.keys.sorted().map { service in
             let status = desired.describeStage(of: service) { id in
                 desired.assignment[id].flatMap { snapshot.status(id, on: $0) }
@@ -388,7 +390,7 @@ struct AppExplainer {
         case .running:
             let address = status.address.map { ", at \($0)" } ?? ""
             let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
-            let digest = desired.placed.service(of: id).flatMap { ImageReference($0.image)?.digest }
+            let digest: String? = desired.replica(id)?.digest
             let image = digest.map { "; image \($0)" } ?? ""
             return ["\(start) has been running since \(time(status.startedAt, now))\(address)\(restarts)\(image)."]
                 + health(id, status)
@@ -434,7 +436,7 @@ struct AppExplainer {
     private func because(_ status: ReplicaStatus) -> String { status.reason.isEmpty ? "" : ": \(status.reason)" }
 
     private func image(_ id: ContainerID, _ desired: DesiredApp) -> String {
-        ImageReference.shown(desired.placed.service(of: id)?.image ?? "")
+        ImageReference.shown(desired.replica(id)?.service.image ?? "")
     }
 
     private func waiting(
@@ -449,7 +451,7 @@ struct AppExplainer {
         let advice =
             switch node.status {
             case .dead, .left, .unknown:
-                "\(tie) \(outlook(desired.placed.service(of: leader ?? id), of: id.app, on: node))"
+                "\(tie) \(outlook(desired.replica(leader ?? id)?.service, of: id.app, on: node))"
             case .alive, .suspect, .unreachable: ""
             }
         return "\(id) \(absence(of: node)).\(last)\(advice)"

@@ -1,6 +1,8 @@
 import FoundationEssentials
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import SwiftProtobuf
@@ -43,6 +45,17 @@ extension SlotProgress {
             total: message.total,
             image: message.image
         )
+    }
+}
+
+extension ApplicationLive {
+    init(_ report: LiveReport) {
+        self.init()
+        services = report.services
+        urls = report.urls.map { url in
+            .with { ($0.service, $0.url, $0.status) = (url.service, url.url, UInt32(clamping: url.status)) }
+        }
+        remainingWatchMilliseconds = UInt32(clamping: Int(report.remainingWatch / .milliseconds(1)))
     }
 }
 

@@ -3,6 +3,7 @@ import StellarAgent
 import StellarCore
 import StellarHost
 import StellarOrchestrator
+import StellarPlanning
 package import StellarState
 import StellarStore
 import StellarSystem
@@ -206,19 +207,23 @@ struct AppsSnapshot: Sendable {
             message.failure.outcome = failure.ending == .stopped ? .stopped : .rolledBack
             message.failure.reason = failure.reason
         }
-        let templates = Self.templates(desired.app, desired.images)
-        var former: [ContainerID: RuntimeReplica] = [:]
-        for form in desired.rollout?.former ?? [] where !form.slots.isEmpty {
-            let templates = Self.templates(form.release.app, form.release.images)
-            for slot in form.slots { former[slot] = templates[slot.service] }
-        }
-        let volumeProblems = volumeProblems(of: desired)
-        message.replicas = desired.assignment.entries.compactMap { id, node in
-            guard var item = former[id] ?? templates[id.service] else { return nil }
+        message.replicas = replicaMessages(of: desired)
+        return message
+    }
+
+    private func replicaMessages(of desired: DesiredApp) -> [RuntimeReplica] {
+        let volumeProblems: [ContainerID: [String]] = self.volumeProblems(of: desired)
+        var templates: [Service: RuntimeReplica] = [:]
+        return desired.replicas.compactMap { replica -> RuntimeReplica? in
+            guard let node = replica.node else { return nil }
+            let id: ContainerID = replica.id
+            var item: RuntimeReplica = templates[replica.declared] ?? Self.template(of: replica.declared, in: id.app)
+            templates[replica.declared] = item
             item.name = id.description
             item.node = node
+            item.imageDigest = replica.digest ?? ""
             item.status = status(of: id, on: node)
-            item.status.outdated = former[id] != nil
+            item.status.outdated = replica.standing == .outdated
             if let problems = volumeProblems[id] {
                 item.status.volumeProblems = problems
                 let lastReport = whyStateIsUnknown(on: node) == nil ? [] : [item.status.reason]
@@ -230,21 +235,15 @@ struct AppsSnapshot: Sendable {
             }
             return item
         }
-        return message
     }
 
-    /// Returns a template message for each service, with the fields that all its replicas share.
-    private static func templates(_ app: App, _ images: [String: String]) -> [String: RuntimeReplica] {
-        var templates: [String: RuntimeReplica] = [:]
-        for service in app.services {
-            var template = RuntimeReplica(service)
-            template.imageDigest = images[service.image] ?? ImageReference(service.image)?.digest ?? ""
-            template.labels = ContainerLabels.shown(of: service, app: app.name).sorted { $0.key < $1.key }.map {
-                "\($0.key)=\($0.value)"
-            }
-            templates[service.name] = template
+    /// Returns a message with the fields that all replicas with this spec share.
+    private static func template(of service: Service, in app: String) -> RuntimeReplica {
+        var template: RuntimeReplica = RuntimeReplica(service)
+        template.labels = ContainerLabels.shown(of: service, app: app).sorted { $0.key < $1.key }.map {
+            "\($0.key)=\($0.value)"
         }
-        return templates
+        return template
     }
 
     private func status(of id: ContainerID, on name: String) -> RuntimeReplicaStatus {

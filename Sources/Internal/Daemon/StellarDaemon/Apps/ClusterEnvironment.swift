@@ -5,6 +5,7 @@ import StellarHost
 import StellarNet
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarState
 import SwiftProtobuf
@@ -13,6 +14,8 @@ import SwiftProtobuf
 struct ClusterEnvironment: OrchestratorEnvironment {
     /// How long to wait for a node's port check. If it times out, the node checks when it starts the containers.
     private static let portCheckTimeout = Duration.seconds(1)
+    /// How long to wait for a node's memory figures. Without them, the node updates its replicas in place.
+    private static let memoryTimeout: Duration = .seconds(1)
 
     var cluster: ClusterOperations
     var network: NodeNetwork
@@ -20,6 +23,8 @@ struct ClusterEnvironment: OrchestratorEnvironment {
     var routes: RouteConfirmation
     var urls: URLCheck
     var hostPaths: HostPathRecords
+    /// The containerd namespace.
+    var namespace: String
     /// Names the process that is listening on a port of this host.
     var portHolder: @Sendable (PublishedPort) -> String?
 
@@ -71,6 +76,18 @@ struct ClusterEnvironment: OrchestratorEnvironment {
             try await $0.findHostPaths(.with { $0.paths = paths }).contents
         }
         return results.reduce(into: [:]) { $0[$1.node.id] = $1.value }
+    }
+
+    func memory(of replicas: [ContainerID], on nodes: [NodeView]) async -> [String: NodeMemory] {
+        var cluster: ClusterOperations = cluster
+        cluster.limit = Self.memoryTimeout
+        let request: PeerNodeMemoryRequest = PeerNodeMemoryRequest(replicas)
+        let results: [NodeResult<PeerNodeMemoryResponse>] = await cluster.everywhere(nodes) {
+            request.response(namespace: namespace)
+        } there: {
+            try await $0.memory(request)
+        }
+        return results.reduce(into: [:]) { found, result in found[result.node.id] = result.value?.decoded }
     }
 
     func conflicts(with ports: [PublishedPort], on names: Set<String>) async -> [PortConflict] {

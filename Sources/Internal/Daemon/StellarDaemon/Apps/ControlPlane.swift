@@ -2,6 +2,7 @@ package import Logging
 package import StellarAgent
 package import StellarCore
 package import StellarOrchestrator
+package import StellarPlanning
 package import StellarState
 package import StellarStore
 package import StellarSystem

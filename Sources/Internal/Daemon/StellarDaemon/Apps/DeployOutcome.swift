@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
-import StellarState
+import StellarPlanning
 import SwiftProtobuf
 
 /// Builds the result of a command from its progress and its error.
@@ -30,11 +30,14 @@ struct DeployOutcome {
         if ![.rolledBack, .superseded].contains(result.outcome) { warn(portChanges) }
     }
 
-    mutating func add(_ event: SlotProgress) {
-        if case .portChange(let text) = event.finding { portChanges.append(text) }
-        if case .warning(let text) = event.finding { warn([text]) }
-        if case .url(let url, let service, let status) = event.finding, !result.urls.contains(where: { $0.url == url })
-        {
+    mutating func add(_ event: CommandProgress) {
+        switch event {
+        case .replica(let replica): track(replica)
+        case .note, .live: break
+        case .warning(let text): warn([text])
+        case .portChange(let text): portChanges.append(text)
+        case .url(let url, let service, let status):
+            guard !result.urls.contains(where: { $0.url == url }) else { return }
             result.urls.append(
                 .with {
                     $0.service = service
@@ -43,9 +46,10 @@ struct DeployOutcome {
                 }
             )
         }
-        if event.finding == nil {
-            remaining[event.id] = event.state == .deleting && !event.message.isEmpty ? event : nil
-        }
+    }
+
+    private mutating func track(_ event: SlotProgress) {
+        remaining[event.id] = event.state == .deleting && !event.message.isEmpty ? event : nil
         guard event.state == .failed else { return }
         let name = event.id.isTemporary ? "\(event.id.app).\(event.id.service)" : event.id.description
         addFailure(of: name, on: event.node, reason: event.message)

@@ -1,88 +1,11 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import SwiftProtobuf
 
 extension Orchestrator {
-    /// Builds the request for a deploy or its dry run.
-    ///
-    /// - Parameter note: receives a message for each way in which the command differs from the request.
-    func change(
-        for request: ApplicationCreateRequest,
-        by requester: Requester,
-        note: (String) async throws -> Void
-    ) async throws -> ChangeRequest {
-        var spec = try AppSpec(request: request)
-        let app =
-            try request.keepImages
-            ? spec.app : context.store.preferringPushedImages(in: spec.app, deploying: request.onlyServices)
-        try requester.checkAccess(to: app)
-        for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
-            try await note("\(app.name).\(named.name) uses the pushed image \(ImageReference.shown(pushed.image))")
-        }
-        spec.app = await commands.confining(app, for: requester)
-        if spec.app != app {
-            try await note(
-                "\(app.name) uses a network of its own, because this login is limited to some apps"
-            )
-        }
-        let inactive = spec.inactiveServices.subtracting(spec.app.services.map(\.name))
-        spec.app = try await addingInactiveServices(to: spec)
-        var change = ChangeRequest(try AppCommand(deploying: spec, keeping: inactive, for: request), by: requester)
-        change.files = try request.uploadedFiles()
-        change.secrets.values = request.secrets.mapValues(Array.init)
-        change.seeds = try request.storedSeeds.map { try StoredSeed($0, of: spec.app) }
-        change.pulls = ImagePulls(
-            keepsDigests: request.keepDigests,
-            services: Set(request.pull.filter { Name.problem(with: $0) == nil })
-        )
-        change.allowsEmptyVolumes = request.allowEmptyVolumes
-        change.allowsSplitData = request.allowSplitData
-        change.allowsMigratedData = request.allowMigratedData
-        change.expectedVersion = request.hasExpectedVersion ? Int(request.expectedVersion) : nil
-        change.backsUp = request.hasBackup ? request.backup : nil
-        guard let provenance = Provenance(request.provenance) else {
-            throw AppError(
-                .invalidArgument,
-                "invalid provenance: the commit is not a Git hash, or a field is too large"
-            )
-        }
-        change.provenance = provenance
-        change.watchesStartup = request.watchStartup
-        return change
-    }
-
-    /// Builds the request for a rollback or its dry run.
-    func change(for request: ApplicationRollbackRequest, by requester: Requester) async throws -> ChangeRequest {
-        var change: ChangeRequest =
-            if request.deploy.isEmpty || !request.version.isEmpty {
-                ChangeRequest(try await commands.rollbackCommand(for: request.name, to: request.version), by: requester)
-            } else {
-                try await commands.request(undoing: request.deploy, of: request.name, by: requester)
-            }
-        change.allowsEmptyVolumes = request.allowEmptyVolumes
-        change.allowsMigratedData = request.allowMigratedData
-        change.watchesStartup = true
-        return change
-    }
-
-    /// Builds the request for a scale or its dry run.
-    func change(for request: ApplicationScaleRequest, by requester: Requester) -> ChangeRequest {
-        let command: AppCommand = .scale(request.name, replicas: Int(clamping: request.replicas))
-        var change: ChangeRequest = ChangeRequest(command, by: requester)
-        change.allowsSplitData = request.allowSplitData
-        return change
-    }
-
-    private func change(for request: ApplicationPlanRequest, by requester: Requester) async throws -> ChangeRequest {
-        if request.hasCreate { return try await change(for: request.create, by: requester) { _ in } }
-        if request.hasScale { return change(for: request.scale, by: requester) }
-        if request.hasDelete { return ChangeRequest(.delete(request.delete.name), by: requester) }
-        if request.hasRollback { return try await change(for: request.rollback, by: requester) }
-        throw AppError(.invalidArgument, "the plan request must contain a create, scale, delete or rollback command")
-    }
-
     /// Describes what a command would do, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest, by requester: Requester) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
@@ -132,26 +55,6 @@ extension Orchestrator {
             }
         }
         return response
-    }
-}
-
-extension StoredSeed {
-    fileprivate init(_ message: ApplicationStoredSeed, of app: App) throws {
-        let id: VolumeID = VolumeID(app: app.name, name: message.volume)
-        guard let digest = app.seededVolumes[id]?.seed.nonEmpty, let image = ImageReference(message.image),
-            image.owner == app.name, image.digest != nil
-        else {
-            throw AppError(
-                .invalidArgument,
-                "a stored seed must name a volume of the spec that has a seed, and an image of the app with its digest"
-            )
-        }
-        self.init(volume: id, digest: digest, image: image.description, manifestSize: message.manifestSize)
-        untracked = UntrackedFiles(rawValue: message.untracked)
-        onConflict = Resolution(rawValue: message.onConflict)
-        guard untracked?.rawValue ?? "" == message.untracked, onConflict?.rawValue ?? "" == message.onConflict else {
-            throw AppError(.invalidArgument, "the stored seed of volume \(id) has an unknown untracked or on_conflict")
-        }
     }
 }
 
@@ -226,68 +129,10 @@ extension ChangePlan {
     }
 }
 
-extension ApplicationFieldChange {
-    /// A spec, and the digest of each image tag in it.
-    typealias Version = (app: App, images: [String: String])
-
-    /// The settings that differ between two versions of an app, in the services that both have.
-    static func between(_ before: Version, and after: Version, showsValues: Bool) -> [ApplicationFieldChange] {
-        let detail: FieldChange.Detail = showsValues ? .everything : .settings
-        var changes = after.app.fieldChanges(since: before.app, showing: detail).map {
-            ApplicationFieldChange($0, of: after.app.name)
-        }
-        for (var new, newPinned) in zip(after.app.services, after.app.pinned(to: after.images).services) {
-            guard var old = before.app.service(named: new.name) else { continue }
-            if old.image == newPinned.image { new.image = old.image }
-            // If the tag is the same, compare the digests, because the tag may have been pushed again.
-            if old.image == new.image, let oldDigest = before.images[old.image], after.images[new.image] != nil {
-                old.image = ImageReference(old.image)?.pinned(to: oldDigest).description ?? old.image
-                new.image = newPinned.image
-            }
-            changes += new.fieldChanges(since: old, showing: detail).map {
-                ApplicationFieldChange($0, of: "\(after.app.name).\(new.name)")
-            }
-        }
-        return changes
-    }
-
-    private init(_ change: FieldChange, of name: String) {
-        self.init()
-        self.name = name
-        field = change.field
-        oldValue = change.old ?? ""
-        newValue = change.new ?? ""
-    }
-}
-
 extension ApplicationPortChange {
     fileprivate init(_ change: PortChange) {
         self.init()
         name = change.service
         message = change.message
-    }
-}
-
-extension AppCommand {
-    /// - Parameter inactive: see ``DeployExtent/inactive``.
-    init(deploying spec: AppSpec, keeping inactive: Set<String> = [], for request: ApplicationCreateRequest) throws {
-        let (only, stated) = (Set(request.onlyServices), Set(request.statedReplicas))
-        // A deploy can remove every service, and add as many.
-        let limit = 2 * AppFile.maximumServices
-        for (field, names) in [("only_services", only), ("stated_replicas", stated)]
-        where names.count > limit || names.contains(where: { Name.problem(with: $0) != nil }) {
-            throw AppError(.invalidArgument, "\(field) must have at most \(limit) valid service names")
-        }
-        guard !request.keepImages else {
-            guard only.isEmpty, !request.startStopped else {
-                throw AppError(.invalidArgument, "keep_images cannot be combined with only_services or start_stopped")
-            }
-            self = .update(spec.app)
-            return
-        }
-        var extent = DeployExtent(services: only.nonEmpty, startsStopped: request.startStopped)
-        extent.statedCounts = stated
-        extent.inactive = inactive
-        self = .deploy(spec.app, keepingScaleOf: spec.servicesWithoutReplicas, extent: extent)
     }
 }

@@ -5,6 +5,7 @@ import StellarCore
 import StellarHost
 import StellarLogs
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarState
 import StellarStore

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarState
 import StellarStore

@@ -1,5 +1,4 @@
 package import StellarCore
-import StellarState
 import StellarSystem
 
 /// All problems found in a configuration.

@@ -17,11 +17,12 @@ package enum ConfigurationFile {
         name: String,
         to configuration: inout DaemonConfiguration
     ) throws(ConfigurationError) {
+        let text: TextFile = TextFile(bytes)
         let root: JSONNode
         do {
-            root = try JSONReader.read(bytes, maximumSize: maximumBytes)
+            root = try JSONReader.read(text.validated(), maximumSize: maximumBytes)
         } catch {
-            var positions = TextPositions(in: bytes)
+            var positions = TextPositions(in: text.bytes)
             let place = positions.position(of: error.offset)
             throw ConfigurationError(["\(name): line \(place.line), column \(place.column): \(error.message)"])
         }

@@ -3,6 +3,7 @@ import StellarCore
 import StellarGossip
 import StellarPeers
 import StellarState
+import StellarSystem
 
 extension DaemonConfiguration {
     /// Checks the configuration before the daemon starts, and reports all problems at once.

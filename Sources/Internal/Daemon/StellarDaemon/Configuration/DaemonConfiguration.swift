@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// The values of the daemon's settings. It has a property for each declaration in ``DaemonSettings``.
 @dynamicMemberLookup

@@ -1,7 +1,6 @@
 import StellarAPI
 import StellarCore
 import StellarPeers
-import StellarState
 
 /// Declares each setting of the daemon. The configuration file, the flags of `stellar server`, the properties of
 /// ``DaemonConfiguration`` and `Docs/Reference/Configuration.md` all follow from these declarations.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// A flag of `stellar server`.
 package struct ServerFlag: Sendable {

@@ -97,6 +97,7 @@ struct APIArea: Sendable {
         var settings = RPCServerConfiguration(tls: tls)
         settings.maxMessageSize = maximumRequest
         settings.requestCheck = RequestCheck()
+        settings.bulkCalls = BulkCalls(MethodRule.bulkMethods)
         return settings
     }
 

@@ -5,6 +5,7 @@ import StellarCore
 import StellarGossip
 import StellarNet
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarState
 import StellarStore

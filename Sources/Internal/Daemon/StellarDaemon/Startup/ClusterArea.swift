@@ -7,6 +7,7 @@ import StellarPeers
 import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Sets up gossip, its keys, and the clients for other nodes.
 struct ClusterArea: Sendable {

@@ -4,8 +4,10 @@ import StellarCore
 import StellarHost
 import StellarNet
 import StellarPeers
+import StellarPlanning
 import StellarRuntime
 import StellarState
+import StellarSystem
 
 /// Sets up the `api`, `networks`, `userns` and `secrets` settings of services before their processes start, and maintains them.
 struct ContainerGuards: ServiceLifecycle.Service, SandboxBackend {

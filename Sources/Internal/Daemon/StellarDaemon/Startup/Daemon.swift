@@ -9,6 +9,7 @@ import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
+import StellarRPC
 import StellarRuntime
 import StellarSystem
 import Synchronization
@@ -121,10 +122,12 @@ package struct Daemon: Sendable {
     ///
     /// - Returns: The services, in the order in which they start.
     private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
-        let services = parts.services.map { [retirement = parts.backups?.retirement] in
-            $0.freeingSpace(with: context.reserve).refusingIfRetired(by: retirement)
-                .warningInMinority(of: parts.apps.context)
-        }
+        let guards: CallGuards = CallGuards(
+            reserve: context.reserve,
+            retirement: parts.backups?.retirement,
+            warnIfInMinority: { [orchestrator = parts.apps.context] in await orchestrator.warnIfInMinority($0) }
+        )
+        let services: [RPCService] = parts.services.map(guards.guarding)
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, rule: parts.control.authorizer, context)
@@ -147,14 +150,12 @@ package struct Daemon: Sendable {
         reload: @escaping @Sendable () throws -> DaemonConfiguration,
         _ context: DaemonContext
     ) async throws -> Bool {
-        // At debug level, the service group dumps entire services into the log.
-        var logger = context.logger("lifecycle")
-        logger.logLevel = max(logger.logLevel, .info)
         var configuration = ServiceGroupConfiguration(
             services: services.map {
-                .init(service: $0, successTerminationBehavior: .gracefullyShutdownGroup)
+                // The default name is a dump of the service and all that it holds, which is slow to make.
+                .init(service: $0, successTerminationBehavior: .gracefullyShutdownGroup, serviceName: "\(type(of: $0))")
             },
-            logger: logger
+            logger: context.logger("lifecycle")
         )
         configuration.maximumGracefulShutdownDuration = Self.stopLimit
         configuration.maximumCancellationDuration = Self.stopLimit

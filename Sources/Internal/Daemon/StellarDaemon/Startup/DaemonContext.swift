@@ -2,6 +2,7 @@ import Logging
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarState
 import StellarSystem
 import StellarVolumes

@@ -45,7 +45,7 @@ extension DaemonParts {
             directory: directory,
             gossip: gossip,
             cache: traffic.cache,
-            setUnreachable: { [network] in await network.network.setUnreachable($0) },
+            setUnreachable: { [network] in await network.network.firewall.setUnreachable($0) },
             probe: HostPresence.probe
         )
         let peerWatcher = cluster.peerWatcher(context, store)
@@ -77,7 +77,7 @@ extension DaemonParts {
             loop { [backups] in await backups?.run() },
             loop { [backups] in await backups?.retirement.run() },
             loop { [context] in await HostWatch(context: context, store: store).run() },
-            loop { await ProcessMemory.returnFreed(every: .seconds(10)) },
+            loop { await ProcessMemory.keepTrimming() },
             MonitorKeeper(monitor: monitor, images: runtime.images, context: context),
             GossipService(gossip: gossip),
             loop { [cluster, context, operations] in await cluster.followMeteredNodes(context, operations) },

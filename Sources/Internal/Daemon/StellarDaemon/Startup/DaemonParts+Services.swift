@@ -5,6 +5,7 @@ import StellarHost
 import StellarMonitoring
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarState
@@ -174,12 +175,21 @@ extension DaemonParts {
 
     private var temporary: TemporaryContainers {
         TemporaryContainers(
+            admit: {
+                [apps, identity = context.identity, volumes = runtime.reconciler.volumes] request, requester, note in
+                var change: ChangeRequest = try await apps.change(for: request, by: requester, note: note)
+                change.secrets.clusterKey = try identity.secretSeed
+                let slot: Slot = try await apps.commands.prepareRun(change, note)
+                try await volumes.mergeUndeployedSeeds(of: slot)
+                return slot
+            },
             prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
             make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },
             remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
             address: { [addresses = runtime.reconciler.addresses, own = operations.own.id] in
                 await addresses.address(of: $0.description, node: own)
-            }
+            },
+            withTask: { [reconciler = runtime.reconciler] in try await reconciler.withTask(of: $0, by: $1, $2) }
         )
     }
 

@@ -119,7 +119,7 @@ struct DaemonParts: Sendable {
             node: context.node,
             cache: cache,
             directory: disk.directory,
-            publish: { try await network.network.publish($0) },
+            publish: { try await network.network.firewall.publish($0) },
             holder: network.portHolder,
             clock: context.clock,
             logger: context.logger("ports")

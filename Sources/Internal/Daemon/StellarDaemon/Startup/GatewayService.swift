@@ -9,6 +9,7 @@ import StellarHost
 import StellarMonitoring
 import StellarNet
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarState

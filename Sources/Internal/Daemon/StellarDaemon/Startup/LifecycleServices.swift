@@ -6,7 +6,6 @@ import StellarOrchestrator
 import StellarPeers
 import StellarRPC
 import StellarRuntime
-import StellarState
 import StellarStore
 import StellarSystem
 

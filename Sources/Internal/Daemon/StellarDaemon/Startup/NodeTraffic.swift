@@ -48,4 +48,8 @@ struct NodeTraffic: DrainEnvironment {
         try? await services.update()
         await proxy.drained(targets, within: timeout)
     }
+
+    func mayHaveClients(ofProcess pid: UInt32) async -> Bool {
+        (try? await blocking { SocketTable.mayHaveClients(ofProcess: pid) }) ?? true
+    }
 }

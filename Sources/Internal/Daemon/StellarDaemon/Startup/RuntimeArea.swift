@@ -4,6 +4,7 @@ import StellarCore
 import StellarHost
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRuntime
 import StellarState
@@ -32,7 +33,7 @@ struct RuntimeArea: Sendable {
     ) -> RuntimeArea {
         let configuration = context.configuration
         let runtime = runtime(context)
-        let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
+        let volumes = volumes(context, runtime: runtime, cluster: traffic.cluster)
         let images = images(context, runtime: runtime, traffic: traffic)
         let port = port(context, images: images, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, traffic: traffic)
@@ -112,13 +113,13 @@ struct RuntimeArea: Sendable {
     private static func volumes(
         _ context: DaemonContext,
         runtime: ContainerRuntime,
-        clients: NodeClients
+        cluster: ClusterOperations
     ) -> HostVolumes {
         HostVolumes(
             directory: context.volumesDirectory,
             containers: runtime,
             freezer: context.freezer,
-            receivers: clients,
+            receivers: cluster,
             logger: context.logger("volumes")
         )
     }
@@ -197,6 +198,7 @@ struct RuntimeArea: Sendable {
                 routes: traffic.routeConfirmation,
                 urls: URLCheck(proxy: traffic.proxy, cluster: traffic.cluster),
                 hostPaths: network.files.hostPaths,
+                namespace: context.configuration.namespace,
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),

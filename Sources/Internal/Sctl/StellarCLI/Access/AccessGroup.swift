@@ -2,7 +2,6 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 import StellarPlatform
-import StellarRPC
 import SwiftProtobuf
 
 struct AccessGroup: AsyncParsableCommand {
@@ -151,13 +150,15 @@ struct AccessRevoke: Verb {
     @Argument(help: "The user's name or the token's ID, from 'sctl access list'.") var name: String
 
     func run() async throws {
-        try await withClient { client in
+        try await withOneConnection { _ in
             do {
-                try await client.access.revoke(name)
-            } catch let error as RPCError where error.code == .notFound {
-                do { try await client.access.revokeToken(name) } catch let other as RPCError
-                    where other.code == .notFound
-                { throw error }
+                try await withClient { try await $0.access.revoke(name) }
+            } catch let unknownUser as StellarError where unknownUser.code == .notFound {
+                do {
+                    try await withClient { try await $0.access.revokeToken(name) }
+                } catch let error as StellarError where error.code == .notFound {
+                    throw unknownUser
+                }
             }
         }
         report(name, "revoked", "revoked access for \(name)")

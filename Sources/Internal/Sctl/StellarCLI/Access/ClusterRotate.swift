@@ -88,10 +88,8 @@ extension APIClient {
                 guard try await client.access.authority(.init()).certificate == rotation.certificate else { continue }
                 let nodes: [ClusterNode] = try await client.cluster.nodes()
                 missing.removeAll { name in nodes.contains { $0.id == name && $0.nodeStatus == .alive } }
-            } catch let error as RPCError where error.tls?.code == .untrusted {
-                return []
             } catch {
-                continue
+                if StellarError(of: error).connectionFailure == .untrustedNode { return [] }
             }
         }
         return missing

@@ -52,7 +52,8 @@ struct Login: Verb {
             try SavedContext.named(name).learn(listing, from: source)
             report(name, "logged_in", "logged in to a cluster of \(listing.nodes.count.nodes)")
         } catch let error as StellarError
-            where error.code == .unavailable && givenAddress == nil && replacesNoOther(bytes)
+            where error.code == .unavailable && error.connectionFailure == .noNode && givenAddress == nil
+            && replacesNoOther(bytes)
         {
             // A CI secret can outlive all the servers in it. The deploy may still find the cluster.
             if SavedContext.all().isEmpty { try SavedContext.save(name, bytes) }
@@ -87,7 +88,7 @@ struct Login: Verb {
     private func read() throws -> [UInt8] {
         do {
             let limit = LoginFile.maximumBytes
-            return try file == "-" ? console.readIn(limit) : FileBytes.read(file, limit: limit)
+            return TextFile(try file == "-" ? console.readIn(limit) : FileBytes.read(file, limit: limit)).bytes
         } catch {
             throw Failure("cannot read \(file): \(error)")
         }

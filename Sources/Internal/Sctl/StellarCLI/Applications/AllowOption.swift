@@ -11,6 +11,8 @@ enum Consent: Hashable {
     case generatedSecret
     /// A project may move from Docker although its files differ from what Docker runs.
     case differences
+    /// A build may get its environment's variables as `.env`.
+    case envInBuild
     /// The project may read this file or directory outside it.
     case path(String)
 
@@ -31,6 +33,7 @@ enum Consent: Hashable {
         ("empty-volumes", .emptyVolumes, "give a replica an empty or different volume"),
         ("generated-secret", .generatedSecret, "remove a generated secret of an app that has volumes"),
         ("unsafe-build", .risk(.unsafeBuild), "let an old Buildah or Podman reach your files"),
+        ("env-in-build", .envInBuild, "give an environment's file to its builds as .env"),
         ("differences", .differences, "move from Docker with other settings"),
     ]
 
@@ -60,8 +63,8 @@ enum Consent: Hashable {
             RISKS:
             \(rows.map { "  \($0)\(String(repeating: " ", count: 18 - $0.count))\($1)" }.joined(separator: "\n"))
 
-            --yes covers the risks from older-commit to large-upload. A port or a privilege
-            needs consent only once. A path needs it once on each machine.
+            --yes covers the risks from older-commit to large-upload. A port, a privilege or
+            env-in-build needs consent only once. A path needs it once on each machine.
 
             Writable mounts of project files have choices of their own: see --untracked and
             --on-conflict in 'sctl help all deploy'.

@@ -32,6 +32,16 @@ struct AppInput: ParsableArguments {
     )
     var envFile: [String] = []
 
+    /// Declared for the help. ``LeadingOptions`` has the value.
+    @Option(
+        help: ArgumentHelp(
+            "The directory that the project's paths start at. (default: that of the first file)",
+            valueName: "path",
+            visibility: .hidden
+        )
+    )
+    private var projectDirectory: String?
+
     @OptionGroup var allow: AllowOption
 
     /// Adds the options from before the command's name.
@@ -56,6 +66,8 @@ struct AppInput: ParsableArguments {
             environment: environment
         )
         options.site = LeadingOptions.current.projectOptions.site
+        options.projectDirectory = LeadingOptions.current.directory
+        options.namesByLink = LeadingOptions.current.namesByLink
         options.services = services
         options.pipes = PipeContents()
         // A pipe has no lasting path, so it is allowed only for this command.
@@ -127,13 +139,12 @@ extension ComposeProject.Options {
 }
 
 extension Failure {
-    /// Adds the override file to a refusal that names one of Stellar's own ports; nil for any other error.
+    /// Adds the override file to a refusal of one of Stellar's own ports; nil for any other error.
     init?(_ error: any Error, offeringFixesOf projects: [ComposeProject]) {
         self.init(error, endpoint: nil)
-        let holders = ClusterListener.allCases.map(\.rawValue).filter(messages.joined().contains)
-        let advice = projects.map(\.document).flatMap { document in
-            // why: it starts with a listener's name
-            document.overrideAdvice(for: document.requirements.filter { holders.contains(where: $0.message.hasPrefix) })
+        let refused: Set<ClusterListener> = listeners
+        let advice: [String] = projects.map(\.document).flatMap { document in
+            document.overrideAdvice(for: document.requirements.filter { $0.listener.map(refused.contains) == true })
         }
         guard !advice.isEmpty else { return nil }
         notes += advice

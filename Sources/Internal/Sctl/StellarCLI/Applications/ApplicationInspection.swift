@@ -131,9 +131,10 @@ private struct ServiceBlock {
         ]
     }
 
-    /// The node, address and status of each replica.
+    /// The node, address and status of each replica, and its image if the replicas differ in that.
     private var replicaLines: [String] {
         guard replicas.contains(where: \.hasStatus) else { return [] }
+        let hasSeveralImages: Bool = Set(replicas.map { [$0.image, $0.imageDigest] }).count > 1
         var lines = ["  Replicas:"]
         for replica in replicas {
             lines.append("    - Name: \(replica.name)")
@@ -145,6 +146,10 @@ private struct ServiceBlock {
                 lines.append("      Moved from: \(replica.status.movedFrom) (\(replica.status.movedBecause))")
             }
             if replica.status.outdated { lines.append("      Version: old") }
+            if hasSeveralImages {
+                lines.append("      Image: \(replica.image)")
+                if !replica.imageDigest.isEmpty { lines.append("      Digest: \(replica.imageDigest)") }
+            }
             if replica.status.restarts > 0 { lines.append("      Restarts: \(replica.status.restarts)") }
         }
         return lines

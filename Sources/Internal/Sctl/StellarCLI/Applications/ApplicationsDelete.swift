@@ -32,7 +32,10 @@ struct ApplicationsDelete: AppVerb {
     @Flag(name: .shortAndLong, help: "Do not ask. sctl asks unless you give full names.")
     var yes = false
 
-    @Flag(name: .shortAndLong, help: "Also move the app's volumes and secrets to the trash. This asks first.")
+    @Flag(
+        name: .shortAndLong,
+        help: "Also move an app's volumes and secrets, or a service's anonymous volumes, to the trash. This asks first."
+    )
     var volumes = false
 
     /// An app's data in the cluster.
@@ -56,7 +59,7 @@ struct ApplicationsDelete: AppVerb {
         var found: [(app: String, exists: Bool, data: AppData)] = []
         for app in apps {
             guard Selection(app)?.service == nil else {
-                throw ValidationError("--volumes removes a whole app; for one volume, use \(Remedy("volumes", "rm"))")
+                throw ValidationError("--volumes takes either apps or services, not both")
             }
             let (exists, data) = (try await client.existingApp(app) != nil, try await AppData(of: app, with: client))
             guard exists || !data.description.isEmpty else { throw Failure("app \(app) not found", status: .notFound) }
@@ -69,11 +72,11 @@ struct ApplicationsDelete: AppVerb {
         for (app, exists, _) in found {
             if exists { try await removals.run { try await client.delete(app, progress: $0) } }
             let data = try await AppData(of: app, with: client)
-            try await withClient(limit: nil) { api in
-                for volume in data.volumes { _ = try await api.volumes.delete(volume) }
-            }
+            if let left = try await client.deleteVolumes(data.volumes).first { throw left.error }
             // If a volume stays, so do its passwords.
-            for secret in data.secrets { try await client.deleteSecret(secret, allowingGeneratedSecret: true) }
+            _ = try await client.concurrently(data.secrets) {
+                try await client.deleteSecret($0, allowingGeneratedSecret: true)
+            }
             report(app, "deleted")
             guard !data.description.isEmpty else { continue }
             console.note(
@@ -83,9 +86,40 @@ struct ApplicationsDelete: AppVerb {
         try removals.finish()
     }
 
+    /// As in Compose, named volumes stay.
+    private func removeWithAnonymousVolumes(
+        _ names: [String],
+        with client: ClusterClient,
+        resolver: NameResolver
+    ) async throws {
+        var found: [(name: String, volumes: [VolumeID])] = []
+        for name in try await inStartOrder(names).reversed() {
+            guard let selection = Selection(name) else { continue }
+            let app: App = try await client.definition(of: selection.app).app
+            let own: [VolumeID] = try await client.volumeIDs(of: selection.app).filter {
+                app.isAnonymous($0) && $0.replica.map(selection.contains) == true
+            }
+            found.append((name, Set(own).sorted()))
+        }
+        let subjects: [String] = found.map { name, volumes in
+            name + (volumes.isEmpty ? "" : " with \(volumes.map(\.description).joined(separator: ", "))")
+        }
+        guard !dry.dryRun else { return console.print("Would remove \(subjects.joined(separator: "; "))".singleLine) }
+        try resolver.confirm("Remove", subjects, yes: yes)
+        for (name, volumes) in found {
+            try await follow(progress.progress) { try await client.delete(name, progress: $0) }
+            if let left = try await client.deleteVolumes(volumes.map(\.description)).first { throw left.error }
+            report(name, "deleted")
+            for volume in volumes { console.note(VolumesDelete.undoHint("\(volume)")) }
+        }
+    }
+
     func run(with client: ClusterClient) async throws {
         let resolver = try resolver(project)
         let targets = try await resolver.targets(names, for: .destroy)
+        if volumes, targets.allSatisfy({ Selection($0)?.service != nil }) {
+            return try await removeWithAnonymousVolumes(targets, with: client, resolver: resolver)
+        }
         guard !volumes else { return try await removeWithData(targets, with: client, resolver: resolver) }
         if dry.dryRun {
             for name in targets { show(try await client.plan(deleting: name)) }

@@ -9,8 +9,8 @@ struct ApplicationsStop: AppVerb {
         abstract: "Stop an app or a service.",
         usage: "sctl [global options] applications stop [<name> ...]",
         discussion: """
-            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas. \
-            Global services keep running, but 'sctl down' removes them until the next deploy.
+            The containers keep their files, and the app stays in 'sctl ls'. Use 'sctl start' to start it again. \
+            Global services keep running. 'sctl down' also removes the containers, including those of global services.
 
             EXAMPLES:
               sctl stop shop     # Stop all services of an app
@@ -32,7 +32,7 @@ struct ApplicationsStop: AppVerb {
     var yes = false
 
     /// Set by `sctl down`, which keeps the app so that the next deploy has the same checks as any other.
-    @Flag(help: .hidden("Also remove global services, as 'sctl down' does."))
+    @Flag(help: .hidden("Also remove the containers, as 'sctl down' does."))
     var down = false
 
     func run(with client: ClusterClient) async throws {
@@ -71,8 +71,14 @@ struct ApplicationsStop: AppVerb {
             if mustExist { throw Failure("\(name) not found (see: \(Remedy("ps")))", status: .notFound) }
             return console.note("\(name) is not deployed")
         }
-        if services.contains(where: { !$0.isGlobal && $0.replicas > 0 }) {
-            try await removals.run { try await client.stop(name, progress: $0) }
+        if services.contains(where: { !$0.isGlobal }) {
+            do {
+                try await removals.run { try await client.takeDown(name, progress: $0) }
+            } catch let error as StellarError
+                where error.code == .failedPrecondition && services.allSatisfy({ $0.isGlobal || $0.replicas == 0 })
+            {
+                // Services that are scaled to 0 have no containers.
+            }
         }
         for service in services where service.isGlobal {
             try await removals.run {

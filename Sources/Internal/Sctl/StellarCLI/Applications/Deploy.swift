@@ -47,43 +47,7 @@ struct Deploy: Verb {
     )
     var build = false
 
-    @Flag(name: [.long, .customShort("y")], help: "Accept the risks that are not a lasting exposure.")
-    var yes = false
-
-    @Option(
-        help: ArgumentHelp(
-            "What to do if a mounted file has changed both here and in the cluster: keep the cluster's version, "
-                + "overwrite it, or skip all local changes to that mount. (default: ask)",
-            valueName: "keep|overwrite|skip",
-            visibility: .hidden
-        ),
-        completion: .list(ConflictResolution.allCases.map(\.rawValue)),
-        transform: {
-            guard let choice = ConflictResolution(rawValue: $0) else {
-                throw ValidationError("use keep, overwrite or skip")
-            }
-            return choice
-        }
-    )
-    var onConflict: ConflictResolution?
-
-    @Option(
-        help: ArgumentHelp(
-            "Whether to send the files of a writable mount that Git does not track: never, once or always, as in "
-                + "./data=never. The cluster remembers the choice. A path inside a mount can be sent once. Can be repeated. (default: ask)",
-            valueName: "path=choice",
-            visibility: .hidden
-        ),
-        transform: { text in
-            guard let sign = text.lastIndex(of: "="),
-                let choice = UntrackedFiles(rawValue: String(text[sign...].dropFirst()))
-            else {
-                throw ValidationError("name the mount and never, once or always, as in ./data=never")
-            }
-            return (String(text[..<sign]), choice)
-        }
-    )
-    var untracked: [(String, UntrackedFiles)] = []
+    @OptionGroup var answers: DeployAnswers
 
     @Option(
         defaultAsFlag: "all",
@@ -114,15 +78,6 @@ struct Deploy: Verb {
     )
     var ifVersion: Int?
 
-    @Flag(
-        inversion: .prefixedNo,
-        help: .hidden(
-            "Back up the app first, for 'sctl rollback --with-data'. (default: if backups are on and a service with "
-                + "a volume gets a new image; see the backup guide)"
-        )
-    )
-    var backup: Bool?
-
     func validate() throws {
         guard fromDocker == nil || up.services.isEmpty else {
             throw ValidationError("--from-docker moves the whole project; leave out the service names")
@@ -132,11 +87,10 @@ struct Deploy: Verb {
         }
     }
 
-    func run() async throws { try await deploy(likeOriginal: false) }
+    func run() async throws { try await deploy(as: self) }
 
-    /// - Parameter likeOriginal: whether to behave like the original `apps create`, which asks no questions and does not watch the
-    ///   replicas of a new app.
-    func deploy(likeOriginal: Bool) async throws {
+    /// Reads the files, and deploys their apps.
+    func deploy(as variant: some DeployVariant) async throws {
         if let sites = LeadingOptions.current.sites {
             return try await withOneConnection { try await deploy(toSites: sites, with: $0) }
         }
@@ -155,96 +109,77 @@ struct Deploy: Verb {
             } catch {
                 // A mistake in the files is worth knowing even if the cluster is down.
                 for project in try options.projects(console: console) {
-                    _ = try Deployment(
-                        unprepared: project,
-                        client: client,
-                        options: deployOptions
-                    ) { _ in }
+                    _ = try Deployment(of: project, client: client, options: deployOptions) { _ in }
                 }
                 throw error
             }
             let docker = try fromDocker.map { try DockerHost($0) }
             if let docker, let draft = drafts.first { try docker.keepFiles(of: draft, in: &options) }
-            if drafts.first?.compose?.impliedOverride != nil, !likeOriginal,
-                let override = options.drafts.first?.compose?.impliedOverride
-            {
-                try options.chooseOverride(override, console: console)
-            }
+            try variant.chooseFiles(in: &options, given: drafts)
             // Validate all files before deploying any of them.
             let projects = try options.projects(console: console)
             do {
-                try await command.deploy(
-                    projects,
-                    with: client,
-                    lookups: lookups,
-                    from: docker,
-                    likeOriginal: likeOriginal
-                )
+                if let docker, let project = projects.first {
+                    try await command.move(project, from: docker, with: client, as: variant)
+                } else {
+                    try await command.deploy(projects, with: client, lookups: lookups, as: variant)
+                }
             } catch {
                 throw Failure(error, offeringFixesOf: projects) ?? error
             }
         }
     }
 
+    /// Prepares all apps before it changes any.
     private func deploy(
         _ projects: [ComposeProject],
         with client: ClusterClient,
         lookups: DeployLookups,
-        from docker: DockerHost?,
-        likeOriginal: Bool
+        as variant: some DeployVariant
     ) async throws {
-        let isBrief = !verbose && progress.progress != .plain
-        let display = UploadProgress(console: console, mode: progress.progress, isBrief: isBrief)
-        func run(_ deployment: Deployment, onFailure: @escaping @Sendable (DeployError) -> Void) async throws {
-            guard !dry.dryRun else { return try await showPlan(of: deployment) }
-            var deployment = deployment
-            try await deployment.upload(showing: display)
-            try await follow(
-                verbose || likeOriginal ? progress.progress : progress.progress.brief,
-                creating: deployment.name,
-                printsResult: !likeOriginal
-            ) {
-                [deployment] in
-                do { return try await deployment.run(progress: $0) } catch let error as DeployError {
-                    onFailure(error)
-                    throw error
-                }
-            }
-            if likeOriginal { try await reportApp(deployment.name) }
-        }
+        let display: UploadProgress = makeDisplay()
         var deployments: [Deployment] = []
         for project in projects {
-            if !dry.dryRun, !likeOriginal {
-                let files = project.document.fileNames.joined(separator: ", ")
-                console.note(
-                    "Deploying \(project.app.name) to \(try globals.endpoint().clusterName) from \(files)".singleLine
-                )
-            }
-            var options = deployOptions
-            options.isOriginalCreate = likeOriginal
-            if let docker {
-                let deployment = try Deployment(
-                    unprepared: project,
-                    client: client,
-                    options: options,
-                    progress: display.show
-                )
-                return try await DockerMove.perform(
-                    deployment,
-                    from: docker,
-                    by: self,
-                    progress: display,
-                    deploy: run
-                )
-            }
-            deployments.append(
-                try await client.prepare(project, options: options, lookups: lookups, progress: display.show)
-            )
+            deployments.append(try await variant.prepare(project, with: client, lookups: lookups, display: display))
         }
         if let open = deployments.flatMap(\.questions).nonEmpty, !dry.dryRun { throw DeployRefusal(questions: open) }
-        for deployment in deployments { try await run(deployment) { _ in } }
+        for deployment in deployments { try await apply(deployment, as: variant, display: display) { _ in } }
         guard !dry.dryRun, globals.output != .json else { return }
         try await up.followLogs(of: deployments.flatMap(\.targets), with: client, console: console)
+    }
+
+    private func move(
+        _ project: ComposeProject,
+        from docker: DockerHost,
+        with client: ClusterClient,
+        as variant: some DeployVariant
+    ) async throws {
+        let display: UploadProgress = makeDisplay()
+        let pending: DockerDeployment = try await variant.beginMove(of: project, with: client, display: display)
+        try await DockerMove.perform(pending, from: docker, by: self, progress: display) { deployment, onFailure in
+            try await apply(deployment, as: variant, display: display, onFailure: onFailure)
+        }
+    }
+
+    /// Uploads and runs a prepared deploy. A dry run prints its plan instead.
+    private func apply(
+        _ deployment: Deployment,
+        as variant: some DeployVariant,
+        display: UploadProgress,
+        onFailure: @escaping @Sendable (DeployError) -> Void
+    ) async throws {
+        guard !dry.dryRun else { return try await showPlan(of: deployment) }
+        let uploaded: Deployment = try await display.upload(deployment) { try await $0.upload(progress: $1) }
+        try await variant.show(deployOf: uploaded.name) { handler in
+            do { return try await uploaded.run(progress: handler) } catch let error as DeployError {
+                onFailure(error)
+                throw error
+            }
+        }
+    }
+
+    func makeDisplay() -> UploadProgress {
+        UploadProgress(console: console, mode: progress.progress, isBrief: !verbose && progress.progress != .plain)
     }
 
     /// In a log, a builder's output is shown only if it fails.
@@ -257,18 +192,19 @@ struct Deploy: Verb {
         var options = DeployOptions(builder: builder)
         up.apply(to: &options)
         options.expectedVersion = ifVersion
-        options.backsUp = backup
+        options.backsUp = answers.backup
         options.alwaysBuilds = build
         options.pull = Set((pull ?? "").split(separator: ",").map(String.init))
         options.promotesFrom = promote
         options.showsValues = values.showValues
         options.repeatsAdvice = verbose || dry.dryRun
         options.acceptedRisks = Set(
-            DeployRisk.Kind.allCases.filter { yes && !$0.isExposure || input.allow.contains(.risk($0)) }
+            DeployRisk.Kind.allCases.filter { answers.yes && !$0.isExposure || input.allow.contains(.risk($0)) }
         )
         options.allowsEmptyVolumes = input.allow.contains(.emptyVolumes)
-        options.onConflict = onConflict
-        options.untracked = Dictionary(untracked) { $1 }
+        options.givesEnvFileToBuilds = input.allow.contains(.envInBuild)
+        options.onConflict = answers.onConflict
+        options.untracked = Dictionary(answers.untracked) { $1 }
         if console.isInteractive, !dry.dryRun { options.prompts = TerminalPrompts(console: console) }
         let caches = environmentVariable("XDG_CACHE_HOME") ?? environmentVariable("HOME").map { "\($0)/.cache" }
         options.cacheDirectory = caches.map { "\($0)/stellar/seeds" }
@@ -282,6 +218,54 @@ struct Deploy: Verb {
         if deployment.project?.secrets.isEmpty == false {
             console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
         }
-        show(try await deployment.plan())
+        for volume in try await deployment.volumesToRenew() { console.note("\(volume) would go to the trash.") }
+        show(try await deployment.recentPlan())
+    }
+}
+
+extension Deploy: DeployVariant {
+    func chooseFiles(in options: inout ComposeProject.Options, given drafts: [AppDocument]) throws {
+        // The files that the app remembers may have settled the question since the first reading.
+        guard drafts.first?.compose?.impliedOverride != nil,
+            let override = options.drafts.first?.compose?.impliedOverride
+        else { return }
+        try options.chooseOverride(override, console: console)
+    }
+
+    func prepare(
+        _ project: ComposeProject,
+        with client: ClusterClient,
+        lookups: DeployLookups,
+        display: UploadProgress
+    ) async throws -> Deployment {
+        try announce(project)
+        return try await client.prepare(project, options: deployOptions, lookups: lookups, progress: display.show)
+    }
+
+    func beginMove(
+        of project: ComposeProject,
+        with client: ClusterClient,
+        display: UploadProgress
+    ) async throws -> DockerDeployment {
+        try announce(project)
+        return try await DockerDeployment(
+            project,
+            client: client,
+            options: deployOptions,
+            isReviewed: true,
+            progress: display.show
+        )
+    }
+
+    func show(deployOf app: String, _ run: @escaping Runner) async throws {
+        try await follow(verbose ? progress.progress : progress.progress.brief, creating: app, printsResult: true, run)
+    }
+
+    private func announce(_ project: ComposeProject) throws {
+        guard !dry.dryRun else { return }
+        let files: String = project.document.fileNames.joined(separator: ", ")
+        console.note(
+            "Deploying \(project.app.name) to \(try globals.endpoint().clusterName) from \(files)".singleLine
+        )
     }
 }

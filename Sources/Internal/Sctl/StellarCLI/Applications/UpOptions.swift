@@ -21,6 +21,12 @@ struct UpOptions: ParsableArguments {
     var forceRecreate = false
 
     @Flag(
+        name: [.long, .customShort("V")],
+        help: .hidden("Move the volumes that the project does not name to the trash, and start with new ones.")
+    )
+    var renewAnonVolumes: Bool = false
+
+    @Flag(
         help: .hidden("Remove the services that the file no longer has. A deploy of all services always does.")
     )
     var removeOrphans = false
@@ -64,6 +70,7 @@ struct UpOptions: ParsableArguments {
         options.services = Set(services)
         options.includesDependencies = !noDeps
         options.recreates = forceRecreate
+        options.renewsAnonymousVolumes = renewAnonVolumes
         options.removesOrphans = removeOrphans
         options.replicas = Dictionary(scale) { $1 }
         options.startsStopped = start

@@ -3,19 +3,12 @@ import StellarAPI
 import StellarClient
 import StellarCore
 import StellarPlatform
-import StellarRPC
-
-/// The `--dry-run` flag, shared by the commands that change apps.
-struct DryRunOption: ParsableArguments {
-    @Flag(name: .long, help: "Show what would change, and change nothing.")
-    var dryRun = false
-}
 
 extension Verb {
     /// Runs a streaming command and displays its progress. If a replica fails, also prints its last log lines.
     ///
     /// Pass `app` if the command creates an app. If that app does not exist after a failure, the error says that
-    /// it was not created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
+    /// it was not created, and the exit code comes from the error's code instead of being ``SctlExit/notRunning``.
     ///
     /// - Parameters:
     ///   - verb: the start of the lines that report a successful deploy.
@@ -38,27 +31,24 @@ extension Verb {
             + (app.map { ["to cancel the deploy: \(Remedy("rollback", $0))"] } ?? [])
         do {
             let result = try await reporter.run(farewell: farewell) {
-                try await command { reporter.report(ProgressEvent($0)) }
+                try await command { reporter.report($0) }
             }
             reporter.printWaiting()
             for line in result.summary { console.note("\(verb) \(line)".singleLine) }
             show(ApplicationResult(result, error: nil))
         } catch let error as DeployError {
             show(ApplicationResult(error.result, error: error))
-            let cause = RPCError(cause: error.cause)
-            if error.outcome == .waitingForNode { throw Failure(cause, status: .waitingForNode) }
-            guard reporter.model.hasFailed || !error.failures.isEmpty else { throw cause }
-            throw await replicaFailure(cause, after: reporter.model, creating: app)
-        } catch let error as RPCError where reporter.model.hasFailed && !error.isShutdown {
-            throw await replicaFailure(error, after: reporter.model, creating: app)
-        } catch  where error.rpcCode == .unavailable {
+            if error.outcome == .waitingForNode { throw Failure(error.cause, status: .waitingForNode) }
+            guard reporter.model.hasFailed || !error.failures.isEmpty else { throw error.cause }
+            throw await replicaFailure(error.cause, after: reporter.model, creating: app)
+        } catch let error as StellarError where error.code == .unavailable && error.connectionFailure != nil {
             var failure = Failure(error, endpoint: try? globals.endpoint())
-            let name = app ?? reporter.model.rows.first.map { String($0.name.prefix { $0 != "." }) }
-            // A failure without a code means that the connection was lost.
-            if failure.code == nil, let name {
+            if let name = app ?? reporter.model.rows.first.map({ String($0.name.prefix { $0 != "." }) }) {
                 failure.notes.append("The cluster may still finish the command. To check: \(Remedy("why", name))")
             }
             throw failure
+        } catch let error as StellarError where reporter.model.hasFailed {
+            throw await replicaFailure(error, after: reporter.model, creating: app)
         }
     }
 
@@ -66,14 +56,14 @@ extension Verb {
     func connect() async throws { try await withCluster { try await $0.connect() } }
 
     private func replicaFailure(
-        _ error: RPCError,
+        _ error: StellarError,
         after progress: ProgressModel,
         creating app: String?
     ) async -> Failure {
         var failure = Failure(error, status: .notRunning)
         if let command = progress.logCommand {
             // The lines after a problem's first are the replica's output, which the progress has already shown.
-            if !globals.quiet { failure.messages = error.cause.problems.map { String($0.prefix { $0 != "\n" }) } }
+            if !globals.quiet { failure.messages = error.problems.map { String($0.prefix { $0 != "\n" }) } }
             failure.notes.append("Full log: \(command)")
         }
         guard let app else { return failure }
@@ -125,42 +115,5 @@ extension DeployResult {
         guard !app.isEmpty else { return [] }
         return urls.isEmpty
             ? [app] : urls.map { "\($0.service): \($0.url)" + ($0.status.map { " (HTTP \($0))" } ?? "") }
-    }
-}
-
-/// Formats the output of `--dry-run`.
-enum PlanTable {
-    /// The changed fields, the steps, the ports, and the downtime if the command affects running replicas.
-    static func text(_ plan: DeployPlan) -> String {
-        var changes = ""
-        for (index, change) in plan.changes.enumerated() {
-            if index == 0 || plan.changes[index - 1].name != change.name { changes += "\(change.name.singleLine):\n" }
-            let values = [change.oldValue, change.newValue].map { $0 ?? "(not set)" }
-            var summary = "\(values[0]) → \(values[1])"
-            if change.field.hasPrefix("files[") {
-                summary = change.oldValue == nil ? "added" : change.newValue == nil ? "removed" : "changed"
-            }
-            changes += "  \("\(change.field): \(summary)".singleLine.withoutRemedies)\n"
-        }
-        var downtime = plan.risks.filter { $0.kind == .downtime }.map {
-            "Downtime for \($0.subject): \($0.message).".singleLine + "\n"
-        }.joined()
-        if downtime.isEmpty,
-            !changes.isEmpty || plan.steps.contains(where: { [.replace, .remove].contains($0.action) })
-        {
-            downtime = "No downtime is expected.\n"
-        }
-        let ports = plan.risks.filter { [.publicPort, .closedPort].contains($0.kind) }.map {
-            $0.message.singleLine + "\n"
-        }
-        return [changes, text(plan.steps), ports.joined(), downtime].filter { !$0.isEmpty }.joined(separator: "\n")
-    }
-
-    static func text(_ steps: [DeployPlan.Step]) -> String {
-        var table = Table("REPLICA", "NODE", "ACTION", "NOTE")
-        for step in steps.sorted(by: { ReplicaName($0.name) < ReplicaName($1.name) }) {
-            table.add(step.name, step.node ?? "-", step.action.rawValue, step.note ?? "")
-        }
-        return table.text
     }
 }

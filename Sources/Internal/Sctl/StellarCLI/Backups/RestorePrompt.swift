@@ -2,7 +2,8 @@ import ArgumentParser
 import StellarAPI
 import StellarClient
 import StellarCore
-import StellarRPC
+import StellarPlatform
+import SwiftProtobuf
 
 /// The options that a refused restore can advise. Every command that restores must have them.
 struct ReplacementOptions: ParsableArguments {
@@ -46,7 +47,7 @@ extension Verb {
         let undoBackup: String?
         do {
             undoBackup = try await console.showingBackup { try await prepared.run(progress: $0) }
-        } catch let error as RPCError where error.code == .unavailable {
+        } catch let error as StellarError where error.code == .unavailable {
             let why = Remedy("why", name.prefix { $0 != "." })
             console.note("To see whether the restore has left services stopped, and what to do: \(why)")
             throw error
@@ -66,7 +67,7 @@ extension Verb {
 }
 
 extension RestorePlan {
-    fileprivate var timeText: String { document["time"].text }
+    fileprivate var timeText: String { Google_Protobuf_Timestamp(date: time).text }
 
     fileprivate func text(restoring name: String, _ options: RestoreOptions) -> String {
         let app = name.prefix { $0 != "." }
@@ -79,7 +80,7 @@ extension RestorePlan {
         ]
         var table = Table(["VOLUME", "NODE", "FROM", "SIZE"], minimumWidth: 0)
         for volume in volumes {
-            let source = volume.source == "empty" ? "nothing (starts empty)" : volume.source
+            let source = volume.origin == .empty ? "nothing (starts empty)" : volume.source
             table.add(volume.name, volume.node, source, volume.sizeBytes.map { HumanSize.format($0) } ?? "-")
         }
         if !volumes.isEmpty { lines += [""] + table.text.split(separator: "\n").map(String.init) + [""] }

@@ -7,6 +7,7 @@ struct ComposeCommandLine {
     static let valued = Set(LeadingOptions.flags).union([
         "--progress", "--parallel",
         "-e", "--env", "-u", "--user", "-w", "--workdir", "--node", "--publish", "--index", "--entrypoint",
+        "--allow", "--untracked", "--on-conflict",
     ])
 
     private var rest: ArraySlice<String>

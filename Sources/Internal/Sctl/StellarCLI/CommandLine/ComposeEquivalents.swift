@@ -17,7 +17,7 @@ enum ComposeEquivalents {
 
     /// - Parameter services: The user's arguments, for the advice.
     static func command(_ name: String, services: [String]) -> Equivalent? {
-        let all = services.map { " \(Remedy.shellWord($0).withoutRemedies)" }.joined()
+        let all = services.map { " \($0.shellWord.withoutRemedies)" }.joined()
         let one = services.first ?? "SERVICE"
         return switch name {
         case "up": .use(["deploy", "--start", "--follow"])
@@ -25,7 +25,7 @@ enum ComposeEquivalents {
         case "status": .use(["ps"])
         case "build", "push":
             .advice(
-                "A deploy builds the images and sends them to the cluster: \(Remedy("up", "-d", "--build"))\(all)\nTo \(name) without deploying: docker compose \(name)\(all)"
+                "A deploy builds the images and sends them to the cluster: \(Remedy("up", "-d", "--build"))\(all)\nTo run a command in a new image first: \(Remedy("run", "--build", one, "COMMAND"))\nTo \(name) without deploying: docker compose \(name)\(all)"
             )
         case "pull":
             .advice("To pull the newest images and deploy them: \(Remedy("up", "-d", "--pull", "always"))\(all)")
@@ -90,7 +90,6 @@ enum ComposeEquivalents {
         Row([""], "--compatibility", "--all-resources", is: .ignore),
         Row([""], "--parallel", is: .ignoreWithValue),
         Row([""], "--ansi", is: .advice("For plain output, set NO_COLOR=1 and use --progress plain")),
-        Row([""], "--project-directory", is: .advice("Run sctl in that directory, or use -f DIRECTORY/compose.yaml")),
         Row(changes, "--progress tty", is: .ignore),
         Row(changes, "--progress quiet", is: .use(["--progress", "none"])),
         Row(changes, "--progress json", is: .advice("To get the result as JSON, use -o json")),
@@ -165,7 +164,6 @@ enum ComposeEquivalents {
     ]
 
     private static let removals = [
-        Row(["deploy"], "-V", "--renew-anon-volumes", is: deletingVolumes),
         Row(["stop"], "-v", "--volumes", is: deletingVolumes),
         Row(["stop", "run"], "--remove-orphans", is: .ignore),
         Row(["stop"], "--rmi", is: .advice("To remove the cluster's unused images: \(Remedy("images", "prune"))")),
@@ -175,7 +173,7 @@ enum ComposeEquivalents {
             "-f",
             "--force",
             is: .advice(
-                "Stopped services have no containers to remove. To remove running ones without a question: \(Remedy("rm", "--yes", "SERVICE"))"
+                "To discard stopped containers: \(Remedy("down", "SERVICE"))\nTo remove a service, even if it runs: \(Remedy("rm", "--yes", "SERVICE"))"
             )
         ),
         Row(["deploy", "stop", "restart"], "-t", "--timeout", is: setting("stop_grace_period")),
@@ -201,13 +199,6 @@ enum ComposeEquivalents {
             is: .advice("Add the command to x-jobs, deploy, and run: \(Remedy("jobs", "run", "JOB"))")
         ),
         Row(["exec"], "--privileged", is: setting("privileged: true")),
-        Row(
-            ["run"],
-            "--build",
-            is: .advice(
-                "It runs the deployed image. To build and deploy a new one: \(Remedy("up", "-d", "--build", "SERVICE"))"
-            )
-        ),
         Row(
             ["run"],
             "--pull",

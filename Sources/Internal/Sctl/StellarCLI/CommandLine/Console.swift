@@ -6,6 +6,9 @@ struct Console: Sendable {
     /// The console of the running command.
     @TaskLocal static var current = Console.standard
 
+    /// When the command began.
+    let start: ContinuousClock.Instant = .now
+
     /// Writes to stdout.
     var writeOut: @Sendable (String) -> Void
     /// Writes to stderr.

@@ -12,6 +12,8 @@ struct RemedyRenderer {
     var hasShortNames = false
     /// Whether the text is data, in which nothing is a remedy.
     var isVerbatim: Bool = false
+    /// Whether the cluster has refused the login. Only somebody else, with a context of their own, can then grant another.
+    var isLoginRefused: Bool = false
 
     /// The commands that choose a cluster themselves.
     private static let clusterChoices = [["--context"], ["context"], ["login"], ["cluster", "init"]]
@@ -22,7 +24,9 @@ struct RemedyRenderer {
 
     private func options(for arguments: [String]) -> [String] {
         guard let command = arguments.first, !arguments.contains("--help"), command != "--version" else { return [] }
-        let choosesCluster = Self.clusterChoices.contains { arguments.starts(with: $0) }
+        let choosesCluster =
+            Self.clusterChoices.contains { arguments.starts(with: $0) }
+            || isLoginRefused && arguments.starts(with: ["access", "grant"])
         let readsProject = hasShortNames || LeadingOptions.deployCommands.contains(command)
         return (choosesCluster ? [] : cluster) + (readsProject ? project : [])
     }

@@ -1,4 +1,4 @@
-import StellarRPC
+import StellarCore
 
 /// The exit codes of sctl. Codes 1 and 3 match the original Stellar; the others let scripts decide what to retry.
 enum SctlExit: Int32, CaseIterable {
@@ -19,8 +19,8 @@ enum SctlExit: Int32, CaseIterable {
     case programNotFound = 127
     case interrupted = 130
 
-    /// Maps a gRPC status code to an exit code.
-    init(_ code: RPCCode) {
+    /// The exit code for an error, whether a daemon or the client has raised it.
+    init(_ code: StellarError.Code) {
         self =
             switch code {
             case .notFound: .notFound
@@ -28,20 +28,25 @@ enum SctlExit: Int32, CaseIterable {
             case .deadlineExceeded: .timedOut
             case .alreadyExists, .failedPrecondition, .aborted: .conflict
             case .permissionDenied, .unauthenticated: .denied
-            default: .failure
+            case .cancelled, .unknown, .invalidArgument, .resourceExhausted, .outOfRange, .unimplemented,
+                .internalError, .dataLoss:
+                .failure
             }
     }
 
-    /// The closest gRPC status code.
-    var code: RPCCode {
-        let codes: [RPCCode] = [
-            .unknown, .notFound, .unavailable, .deadlineExceeded, .failedPrecondition, .permissionDenied,
-        ]
-        let others: [SctlExit: RPCCode] = [
-            .notRunning: .aborted, .waitingForNode: .unavailable, .interrupted: .cancelled,
-            .programNotFound: .notFound, .programNotExecutable: .notFound,
-        ]
-        return others[self] ?? codes.first { SctlExit($0) == self } ?? .invalidArgument
+    /// The `code` in the JSON of a failure that has only an exit code.
+    var code: StellarError.Code {
+        switch self {
+        case .failure: .unknown
+        case .notFound, .programNotFound, .programNotExecutable: .notFound
+        case .unavailable, .waitingForNode: .unavailable
+        case .timedOut: .deadlineExceeded
+        case .conflict: .failedPrecondition
+        case .denied: .permissionDenied
+        case .notRunning: .aborted
+        case .interrupted: .cancelled
+        case .ok, .badAppFile, .unknownCommand, .partial, .commandNotRun: .invalidArgument
+        }
     }
 
     var meaning: String {

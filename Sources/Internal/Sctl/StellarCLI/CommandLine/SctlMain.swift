@@ -118,8 +118,12 @@ package enum SctlMain {
                 globals.map { $0.style.printing(to: console, quiet: $0.quiet) } ?? console
             ) {
                 if var command = command as? any AsyncParsableCommand {
+                    var leading: LeadingOptions = .current
+                    if let verb = command as? any Verb, LeadingOptions.actsOnProject(path), path != ["config"] {
+                        leading = await leading.keepingDeployedName(on: verb)
+                    }
                     try await DaemonWarning.$current.withValue(DaemonWarning(console: .current)) {
-                        try await command.run()
+                        try await LeadingOptions.$current.withValue(leading) { try await command.run() }
                     }
                 } else {
                     try command.run()
@@ -141,10 +145,16 @@ package enum SctlMain {
     }
 
     private static func report(_ failure: Failure, asJSON: Bool, to console: Console) -> SctlExit {
+        var console: Console = console
+        console.remedies.isLoginRefused = failure.status == .denied
+        guard asJSON else {
+            console.note(failure.text)
+            return failure.status
+        }
         var failure = failure
         failure.messages = failure.messages.map(console.remedies.render)
         failure.notes = failure.notes.map(console.remedies.render)
-        console.note(asJSON ? JSONNode(failure.json).text(indented: false) : failure.text)
+        console.note(JSONNode(failure.json).text(indented: false))
         return failure.status
     }
 

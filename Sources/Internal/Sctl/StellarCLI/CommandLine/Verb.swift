@@ -16,6 +16,8 @@ extension Verb {
 
     /// Connects to a daemon, runs `body` and closes the connection.
     ///
+    /// A failed call becomes a `StellarError` when it leaves `body`, so catch it outside.
+    ///
     /// - Parameters:
     ///   - endpoint: The daemon to connect to, or nil for the one that the global options select.
     ///   - limit: The timeout for each call. Pass nil for long-running calls, such as image pulls.
@@ -25,9 +27,7 @@ extension Verb {
         limit: Duration? = Connection.answerLimit,
         _ body: (APIClient) async throws -> Result
     ) async throws -> Result {
-        try await withCluster(endpoint) { client in
-            try await client.connection.use(options: RPCCallOptions(timeout: limit)) { try await body($0) }
-        }
+        try await withCluster(endpoint) { try await $0.call(timeout: limit, body) }
     }
 
     /// Like ``withClient(_:limit:_:)``, with the public client.
@@ -45,12 +45,12 @@ extension Verb {
             eventLoopGroup: Connection.eventLoop,
             logger: globals.debug ? Connection.debugLogger : Connection.silentLogger
         ) { connection in
-            try await body(ClusterClient(connection, keepsRPCErrors: true))
+            try await body(ClusterClient(connection))
         }
     }
 
     /// Runs `body` with a client, whose connection is shared by all calls inside it that name no endpoint.
-    func withOneConnection(_ body: (ClusterClient) async throws -> Void) async throws {
+    func withOneConnection<Result>(_ body: (ClusterClient) async throws -> Result) async throws -> Result {
         try await withCluster { client in try await Connection.$current.withValue(client) { try await body(client) } }
     }
 }

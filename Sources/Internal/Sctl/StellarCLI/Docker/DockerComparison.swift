@@ -67,7 +67,7 @@ struct DockerComparison {
         ).nonEmpty {
             lines.append("these variables differ: \(names.joined(separator: ", "))")
         }
-        let entrypoint = process.entrypoint.nonEmpty ?? image?.entrypoint ?? []
+        let entrypoint = process.entrypoint.nonEmpty ?? (process.skipsEntrypoint ? nil : image?.entrypoint) ?? []
         let command = process.command.nonEmpty ?? (process.entrypoint.isEmpty ? image?.command : nil) ?? []
         let arguments = (actual.entrypoint ?? []) + (actual.command ?? [])
         if !arguments.drop(while: \.isEmpty).elementsEqual(process.args.nonEmpty ?? entrypoint + command) {
@@ -152,6 +152,7 @@ struct DockerComparison {
         func checksums(of tree: FileTree, at path: [String]) -> Checksums {
             switch tree {
             case .file(_, let bytes): [path: checksum(bytes)]
+            case .link: [:]
             case .directory(_, let entries):
                 entries.reduce(into: [:]) {
                     $0.merge(checksums(of: $1.tree, at: path + [$1.name])) { first, _ in first }

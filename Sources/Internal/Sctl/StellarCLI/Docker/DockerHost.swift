@@ -97,7 +97,7 @@ struct DockerHost {
         // Compose copies a config or secret into the container, unless it comes from a file.
         let script =
             source.map {
-                "timeout 60 find -L \($0.shellQuoted) -type f '(' -size +\(FileTree.maximumSize)c -printf 'large  %p\\n' "
+                "timeout 60 find -H \($0.shellQuoted) -type f '(' -size +\(FileTree.maximumSize)c -printf 'large  %p\\n' "
                     + "-o -exec sha256sum {} + ')' | head -n \(FileTree.maximumEntries + 1)"
             } ?? "timeout 60 docker cp \("\(container.name):\(path)".shellQuoted) - | tar -xOf - | sha256sum"
         let lines = try run("exec 2>/dev/null; \(script)", or: "cannot read the project's files").split(separator: "\n")

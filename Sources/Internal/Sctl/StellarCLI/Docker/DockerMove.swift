@@ -38,32 +38,30 @@ final class DockerMove {
     private(set) var localVolumes: Set<VolumeID> = []
     var volumeIDs: Set<VolumeID> { Set(data.map(\.volume)) }
 
-    /// Moves the data of a deployment that has not been prepared yet, and calls `deploy` once Docker has stopped.
+    /// Moves the images and the data, and calls `deploy` once Docker has stopped.
     static func perform(
-        _ deployment: Deployment,
+        _ pending: DockerDeployment,
         from host: DockerHost,
         by verb: Deploy,
         progress: UploadProgress,
         deploy: (Deployment, _ onFailure: @escaping @Sendable (DeployError) -> Void) async throws -> Void
     ) async throws {
-        var deployment = deployment
-        var move: DockerMove?
-        try await deployment.prepare {
-            move = try await DockerMove(&$0, from: host, by: verb)
-            return move?.volumeIDs ?? []
-        }
-        guard let move, !verb.dry.dryRun else { return try await deploy(deployment) { _ in } }
-        try await deployment.upload(showing: progress)
-        try await move.images.fetch(from: move.host, by: verb)
-        deployment.adopt(images: move.images.names, node: move.hostNode)
+        var pending: DockerDeployment = pending
+        let move: DockerMove = try await DockerMove(&pending, from: host, by: verb)
+        try await pending.prepare(importing: move.volumeIDs)
+        guard !verb.dry.dryRun else { return try await deploy(pending.deployment) { _ in } }
+        pending.deployment = try await progress.upload(pending.deployment) { try await $0.uploadImages(progress: $1) }
+        try await move.images.fetch(from: host, by: verb)
+        pending.adopt(images: move.images.names, node: move.hostNode)
         try await move.run {
-            try await deployment.finishImport(adopting: move.localVolumes)
+            let deployment: Deployment = try await pending.finish(adopting: move.localVolumes)
             try await deploy(deployment) { [additions = move.additions] in additions.record($0) }
         }
     }
 
     /// Compares the deployment with what Docker runs, and prints what will move. Changes neither Docker nor the cluster.
-    private init(_ deployment: inout Deployment, from host: DockerHost, by verb: Deploy) async throws {
+    private init(_ pending: inout DockerDeployment, from host: DockerHost, by verb: Deploy) async throws {
+        let deployment: Deployment = pending.deployment
         guard let compose = deployment.project, let name = compose.document.composeName else {
             throw Failure("--from-docker needs a compose file, not an app file")
         }
@@ -103,8 +101,8 @@ final class DockerMove {
             verb.build && deployment.builds.map(\.image).contains(where: $0.pushedNames(in: app.name).contains)
         }
         images = try DockerImages(of: comparison, except: deployment.pulls + rebuilt.map(\.name))
-        deployment.adopt(images: images.names, node: hostNode)
-        nodes = try await deployment.plannedNodes()
+        pending.adopt(images: images.names, node: hostNode)
+        nodes = try await pending.deployment.plannedNodes()
         try findData(of: compose, among: volumes, containers: all)
         try await checkPorts(against: comparison.others)
         for service in inactive.intersection(own.filter(\.isRunning).map(\.serviceName)).sorted() {
@@ -127,7 +125,7 @@ final class DockerMove {
             )
         }
         try confirm(comparison.differences(reading: host.checksums) + pathsLeftBehind)
-        guard running.isEmpty || verb.yes || verb.dry.dryRun || console.isInteractive else {
+        guard running.isEmpty || verb.answers.yes || verb.dry.dryRun || console.isInteractive else {
             throw Failure("this stops \(project) on Docker; to confirm, add --yes", status: .conflict)
         }
     }
@@ -284,7 +282,7 @@ final class DockerMove {
         do {
             let time = try await copyWhileRunning()
             guard
-                running.isEmpty || verb.yes
+                running.isEmpty || verb.answers.yes
                     || console.confirm("Stop \(project) on Docker, copy the last changes and deploy?")
             else {
                 throw Failure("nothing was deployed, and Docker still runs \(project)", status: .conflict)

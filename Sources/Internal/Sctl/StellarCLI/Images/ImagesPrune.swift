@@ -31,15 +31,7 @@ struct ImagesPrune: Verb {
     var yes: Bool = false
 
     func run() async throws {
-        var response: ImagesListResponse = try await prune(.with { $0.dryRun = true })
-        let lost: [String] = response.onlyCopies
-        for image in response.images where lost.contains(image.digest) {
-            console.note("The cluster has the only copy of \(image.name)@\(image.digest)".singleLine)
-        }
-        if !dryRun {
-            if !lost.isEmpty, !yes { try confirmLoss() }
-            response = try await prune(.with { $0.acceptedOnlyCopies = lost })
-        }
+        let response: ImagesListResponse = try await pruneAskingIfNeeded()
         let count = response.images.count
         try render(gathered: response.gathered) {
             (count > 0 ? ImagesList.table(response.images) : "")
@@ -47,8 +39,31 @@ struct ImagesPrune: Verb {
         }
     }
 
+    /// The daemon removes nothing if an image would be lost. Only then is a plan needed, to ask about it.
+    private func pruneAskingIfNeeded() async throws -> ImagesListResponse {
+        do {
+            let response: ImagesListResponse = try await prune(
+                .with { ($0.dryRun, $0.acceptAnyOnlyCopy) = (dryRun, yes) }
+            )
+            noteOnlyCopies(in: response)
+            return response
+        } catch let refusal as StellarError where refusal.code == .failedPrecondition && !dryRun {
+            let plan: ImagesListResponse = try await prune(.with { $0.dryRun = true })
+            guard !plan.onlyCopies.isEmpty else { throw refusal }
+            noteOnlyCopies(in: plan)
+            try confirmLoss()
+            return try await prune(.with { $0.acceptedOnlyCopies = plan.onlyCopies })
+        }
+    }
+
     private func prune(_ request: ImagesPruneRequest) async throws -> ImagesListResponse {
         try await withClient(limit: nil) { try await $0.images.prune(request) }
+    }
+
+    private func noteOnlyCopies(in response: ImagesListResponse) {
+        for image in response.images where response.onlyCopies.contains(image.digest) {
+            console.note("The cluster has the only copy of \(image.name)@\(image.digest)".singleLine)
+        }
     }
 
     private func confirmLoss() throws {

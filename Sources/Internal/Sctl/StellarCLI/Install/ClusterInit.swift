@@ -14,9 +14,9 @@ struct ClusterInit: Verb {
             "sctl cluster init [--context <name>] [options] <[user@]host>\n"
             + "sctl cluster init --restore <url> [--at <id|time>] [--rehearsal] [--yes] <[user@]host>",
         discussion: """
-            The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
-            sudo. The new cluster becomes your current context, which is named after the node unless you pass \
-            --context.
+            The server needs Debian 12 or later. Ubuntu 22.04 or later is accepted, but untested. Connect as root or \
+            as a user who can run sudo. The new cluster becomes your current context, which is named after the node \
+            unless you pass --context.
 
             It is safe to run this command again. If the server is already a node, it reinstalls missing \
             packages and services, and logs you in.

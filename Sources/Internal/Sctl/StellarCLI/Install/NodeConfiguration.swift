@@ -16,7 +16,10 @@ struct NodeConfiguration: Equatable {
     /// Returns nil unless the text is empty or a JSON object.
     init?(_ text: String) {
         guard !text.isEmpty else { return }
-        guard let members = (try? JSONReader.read(Array(text.utf8), maximumSize: Self.maximumBytes))?.objectMembers
+        guard
+            let members =
+                (try? JSONReader.read(TextFile(Array(text.utf8)).validated(), maximumSize: Self.maximumBytes))?
+                .objectMembers
         else { return nil }
         self.members = members
     }

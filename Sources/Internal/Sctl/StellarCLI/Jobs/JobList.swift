@@ -79,7 +79,7 @@ struct JobList: AppVerb {
 
 extension JobsJob {
     fileprivate var scheduleText: String {
-        guard !schedule.isEmpty else { return trigger == "deploy" ? "on deploy" : trigger }
+        guard !schedule.isEmpty else { return JobTrigger(rawValue: trigger) == .deploy ? "on deploy" : trigger }
         if (try? CronSchedule(schedule))?.followsAddresses == true { return schedule }
         return "\(schedule) (\(timezone.isEmpty ? "UTC" : timezone))"
     }
@@ -93,5 +93,7 @@ extension JobsJob {
 }
 
 extension JobsRun {
-    fileprivate var result: String { state == "failed" && !reason.isEmpty ? "failed: \(reason)" : state }
+    fileprivate var result: String {
+        JobRunSummary.State(rawValue: state) == .failed && !reason.isEmpty ? "failed: \(reason)" : state
+    }
 }

@@ -1,7 +1,6 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 
 struct AlertsGroup: AsyncParsableCommand {
@@ -94,8 +93,11 @@ struct AlertsTest: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        try await withClient { client in
-            let names = if let receiver { [receiver] } else { try await client.monitor.alerts().receivers.map(\.name) }
+        try await withOneConnection { _ in
+            let names: [String] =
+                if let receiver { [receiver] } else {
+                    try await withClient { try await $0.monitor.alerts() }.receivers.map(\.name)
+                }
             guard !names.isEmpty else {
                 throw Failure(
                     "there are no receivers; add one with: \(Remedy("alerts", "add", "URL"))",
@@ -105,9 +107,9 @@ struct AlertsTest: Verb {
             var failures: [String] = []
             for name in names {
                 do {
-                    try await client.monitor.testReceiver(.with { $0.name = name })
+                    try await withClient { try await $0.monitor.testReceiver(.with { $0.name = name }) }
                     report(name, "sent", "Sent a test to \(name).".singleLine)
-                } catch let error as RPCError where error.code == .failedPrecondition {
+                } catch let error as StellarError where error.code == .failedPrecondition {
                     failures.append(error.message.singleLine)
                 }
             }

@@ -84,7 +84,7 @@ struct Dashboard: Verb {
                     }
                 }
             } catch {
-                let code = (error as? RPCError)?.code
+                let code = (error as? StellarError)?.code
                 guard isAnnounced, code != .unauthenticated, !Task.isCancelled else { throw error }
                 if tunnel.disconnect() { console.note("Lost the connection to the node. Reconnecting…") }
                 try await Task.sleep(for: .seconds(1))

@@ -24,7 +24,7 @@ struct ProgressFrame {
             room -= shown[index].count
         }
         let hidden = blocks.indices.count { shown[$0].count < blocks[$0].lines.count }
-        let footer = "\(time(elapsed)) elapsed" + (hidden > 0 ? ", … and \(hidden) more" : "")
+        let footer = status(of: model, at: elapsed) + (hidden > 0 ? ", … and \(hidden) more" : "")
         return Array(shown.joined()) + [footer.fitting(columns)]
     }
 
@@ -41,6 +41,12 @@ struct ProgressFrame {
             + blocks(ordered, columns: columns, at: elapsed, hasFailed: failure != nil)
         guard !blocks.isEmpty else { return [] }
         return blocks.flatMap(\.lines) + [(failure.map { "✘ \($0) after " } ?? "Finished in ") + time(elapsed)]
+    }
+
+    /// The elapsed time, or the countdown of a watch in which nothing has failed.
+    private static func status(of model: ProgressModel, at elapsed: Duration) -> String {
+        guard let end = model.watchEnd, elapsed < end, !model.hasFailed else { return "\(time(elapsed)) elapsed" }
+        return "Watching for \((end - elapsed).countdown). Ctrl-C leaves the watch to the cluster"
     }
 
     private static func time(_ duration: Duration) -> String {

@@ -33,6 +33,9 @@ struct ProgressModel {
 
     private var downloadIndex: [String: Int] = [:]
 
+    /// When the watch of a live release ends, as the time since the start of the command.
+    var watchEnd: Duration?
+
     /// Whether any replica has failed, even if a rollback has since removed it.
     private(set) var hasFailed = false
     /// The command that shows the log of the first failed replica, job or step that printed something.

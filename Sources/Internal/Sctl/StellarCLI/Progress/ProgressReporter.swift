@@ -1,4 +1,5 @@
 import StellarClient
+import StellarCore
 import Synchronization
 
 /// Displays progress on stderr, leaving stdout for results. On a terminal it redraws in place; otherwise it prints
@@ -29,7 +30,8 @@ final class ProgressReporter: Sendable {
         /// The plain lines that a brief log has held back, in case the command fails.
         var heldLines: [String] = []
         var dirty = false
-        var drawnSecond: Int64 = 0
+        /// The whole seconds that had elapsed, and that were left of the watch, in the last frame.
+        var drawnSeconds: [Int64] = []
     }
 
     private enum Form {
@@ -59,6 +61,20 @@ final class ProgressReporter: Sendable {
 
     /// The progress reported so far.
     var model: ProgressModel { state.withLock { $0.model } }
+
+    /// Records a step of a deploy. The news that it is live gets one line, and starts the countdown.
+    func report(_ event: DeployEvent) {
+        guard case .status(let status) = event, let live = status.live else { return report(ProgressEvent(event)) }
+        let now: ContinuousClock.Instant = .now
+        let earlier: Duration? = state.withLock {
+            exchange(&$0.model.watchEnd, with: now - start + live.remainingWatch)
+        }
+        guard earlier == nil else { return }
+        let app: String = (Selection(status.service)?.app ?? status.service).singleLine
+        let elapsed: Duration = now - console.start
+        let news: String = form == .terminal ? live.summary(after: elapsed) : live.line(after: elapsed)
+        report(ProgressEvent(message: "\(app) is \(news)"))
+    }
 
     /// Records an event. Its log lines are printed in every mode.
     func report(_ event: ProgressEvent) {
@@ -165,8 +181,9 @@ final class ProgressReporter: Sendable {
         guard let size = console.terminalSize() else { return }
         let text: String? = state.withLock { state in
             let elapsed = ContinuousClock.now - start
-            guard state.dirty || state.drawnSecond != elapsed.components.seconds else { return nil }
-            state.drawnSecond = elapsed.components.seconds
+            let seconds: [Int64] = [elapsed, (state.model.watchEnd ?? elapsed) - elapsed].map(\.components.seconds)
+            guard state.dirty || state.drawnSeconds != seconds else { return nil }
+            state.drawnSeconds = seconds
             state.dirty = false
             defer { state.pendingText = [] }
             return state.painter.paint(

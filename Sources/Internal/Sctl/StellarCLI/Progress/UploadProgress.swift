@@ -42,6 +42,18 @@ final class UploadProgress: Sendable {
         }
     }
 
+    /// Runs an upload of a deployment, and returns the deployment as that leaves it.
+    func upload(
+        _ deployment: Deployment,
+        _ step: @escaping @Sendable (inout Deployment, @escaping ClusterClient.ProgressHandler) async throws -> Void
+    ) async throws -> Deployment {
+        try await during { [self] in
+            var uploaded: Deployment = deployment
+            try await step(&uploaded, self.show)
+            return uploaded
+        }
+    }
+
     @Sendable func show(_ event: DeployEvent) {
         switch event {
         case .message(let text): console.note(text.singleLine)
@@ -82,15 +94,5 @@ final class UploadProgress: Sendable {
 
     private func finishLines() {
         for counter in [files, layers, layersBesideBuild] { counter.finish() }
-    }
-}
-
-extension Deployment {
-    mutating func upload(showing progress: UploadProgress) async throws {
-        self = try await progress.during { [self] in
-            var deployment = self
-            try await deployment.upload(progress: progress.show)
-            return deployment
-        }
     }
 }

@@ -16,6 +16,9 @@ struct LeadingOptions: Equatable {
     var files: [String] = []
     var envFiles: [String] = []
     var profiles: [String] = []
+    var directory: String?
+    /// See `ComposeProject.Options.namesByLink`, and ``keepingDeployedName(on:)``.
+    var namesByLink: Bool = true
     /// The same options after the command. The command parses them itself.
     var trailing: [String] = []
     /// `--context` or `--addr` with its value, which the command also parses itself.
@@ -29,6 +32,8 @@ struct LeadingOptions: Equatable {
             envFiles: envFiles,
             environment: environment
         )
+        options.projectDirectory = directory
+        options.namesByLink = namesByLink
         options.site = sites?.count == 1 ? sites?.first : nil
         return options
     }
@@ -52,6 +57,7 @@ struct LeadingOptions: Equatable {
         let options = [
             ("-p", name.map { [$0] } ?? []), ("--environment", environment.map { [$0] } ?? []), ("-f", files),
             ("--env-file", envFiles), ("--profile", profiles), ("--site", sites ?? []),
+            ("--project-directory", directory.map { [$0] } ?? []),
         ]
         return options.flatMap { flag, values in values.flatMap { [flag, $0] } } + (sites == [] ? ["--sites"] : [])
             + trailing
@@ -71,11 +77,12 @@ struct LeadingOptions: Equatable {
             || !others.contains { path.starts(with: $0.split(separator: " ").map(String.init)) }
     }
 
-    private enum Kind: Sendable { case name, environment, site, file, envFile, profile }
+    private enum Kind: Sendable { case name, environment, site, file, envFile, profile, directory }
 
     private static let kinds: [String: Kind] = [
         "-p": .name, "--project-name": .name, "-f": .file, "--file": .file,
         "--env-file": .envFile, "--profile": .profile, "--environment": .environment, "--site": .site,
+        "--project-directory": .directory,
     ]
 
     /// The spellings of the options, each of which takes a value.
@@ -108,9 +115,10 @@ struct LeadingOptions: Equatable {
                 continue
             }
             let flag = parts[0]
-            // No command has another meaning for --environment or --site.
+            // No command has another meaning for --environment, --site or --project-directory.
             if let kind = kinds[flag],
-                command == nil || kind == .site || kind == .environment && !deployCommands.contains(command ?? "")
+                command == nil || kind == .site || kind == .directory
+                    || kind == .environment && !deployCommands.contains(command ?? "")
             {
                 options.add(value, as: kind)
                 arguments.removeSubrange(index..<index + (parts.count == 2 ? 1 : 2))
@@ -144,6 +152,7 @@ struct LeadingOptions: Equatable {
         case .file: files.append(value)
         case .envFile: envFiles.append(value)
         case .profile: profiles.append(value)
+        case .directory: directory = value
         }
     }
 }

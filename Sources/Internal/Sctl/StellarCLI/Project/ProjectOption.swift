@@ -3,7 +3,6 @@ import StellarAPI
 import StellarClient
 import StellarCompose
 import StellarCore
-import StellarRPC
 
 /// The `-p` option of the commands that act on a deployed app.
 struct ProjectOption: ParsableArguments {
@@ -124,7 +123,9 @@ extension Verb {
                 guard let app = try await withCluster(nil, { try await $0.existingApp(name) }) else { return nil }
                 return app.definition.decodedSpec?.services.map(\.name)
                     ?? app.replicas.compactMap { ContainerID($0.name)?.service }
-            } catch let error as RPCError where [.permissionDenied, .failedPrecondition].contains(error.code) {
+            } catch let error as StellarError
+                where [.permissionDenied, .failedPrecondition].contains(error.code) && error.connectionFailure == nil
+            {
                 // The login is limited to other apps, or the node was removed and serves only its logs and data.
                 return nil
             }

@@ -1,8 +1,12 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarPlatform
 
 struct ProxyAddCert: Verb {
+    /// Far more than a node accepts, so that its error names the real limit.
+    private static let maximumBytes: Int = 1 << 20
+
     static let configuration = CommandConfiguration.verb(
         commandName: "add-cert",
         abstract: "Upload your own TLS certificate to all nodes.",
@@ -33,10 +37,10 @@ struct ProxyAddCert: Verb {
 
     func run() async throws {
         let texts = try files.map { path in
-            guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
+            guard let text = try? TextFile(FileBytes.read(path, limit: Self.maximumBytes)).validated() else {
                 throw Failure("cannot read \(path); it must be a readable PEM file")
             }
-            return text
+            return String(decoding: text, as: UTF8.self)
         }
         try await withClient { try await $0.proxy.setCertificate(texts.joined(separator: "\n"), for: host) }
     }

@@ -4,6 +4,8 @@ import StellarClient
 import StellarCore
 import StellarPlatform
 import StellarRPC
+import StellarTransfer
+import SwiftProtobuf
 import SystemPackage
 
 struct Copy: Verb {
@@ -16,7 +18,7 @@ struct Copy: Verb {
             with / or . is always local. If <to> is an existing directory, the files are copied into it and replace \
             any with the same names. Only one replica gets the files, so name it if the service has several.
 
-            The container needs sh and tar. Copied files belong to you, or to the container's user. They \
+            The replica may be stopped or crashing. Copied files belong to you, or to the container's user. They \
             have the source's permissions, but a local file that is replaced never becomes accessible to more users.
 
             EXAMPLES:
@@ -104,8 +106,9 @@ struct Copy: Verb {
         case $(tar --version 2> /dev/null) in bsdtar*) plain=--no-xattrs ;; *) plain= ;; esac
         export COPYFILE_DISABLE=1; exec tar -cf - $plain -C "$0" "./$1"
         """#
-    /// `EX_NOINPUT`, which neither sh nor tar uses.
-    private static let missingStatus = 66
+    private static let missingStatus: Int = Int(ReplicaExecCopy.missingStatus)
+    /// The shell's exit status for a missing program.
+    private static let noToolsStatus: Int = 127
     /// A shell script that extracts a tar archive from stdin to `$0`. Unless it is copying into a directory, it
     /// extracts to a temporary directory and renames, so that a failure leaves no partial copy. If the archive is empty
     /// it fails silently, because the sender reports the error.
@@ -126,7 +129,17 @@ struct Copy: Verb {
         let parts = Self.parts(of: path)
         try check(
             await Self.receive(parts.name, at: target) {
-                try await run(in: name, Self.pack, [parts.directory, parts.name], input: nil, output: $0)
+                let status: Int = try await run(
+                    in: name,
+                    Self.pack,
+                    [parts.directory, parts.name],
+                    input: nil,
+                    output: $0
+                )
+                guard status == Self.noToolsStatus else { return status }
+                var command: ExecCommand = ExecCommand([], in: .replica(name))
+                command.copy = .with { ($0.path, $0.name) = parts }
+                return try await run(command, output: $0) { _ in }
             }
         )
     }
@@ -174,11 +187,27 @@ struct Copy: Verb {
             throw Failure("\(path): \(cause)", status: cause == .noSuchFileOrDirectory ? .notFound : .failure)
         }
         let parts = Self.parts(of: path)
-        try check(
-            await Self.withLocalScript(Self.pack, [parts.directory, parts.name], mode: "r") {
-                try await run(in: name, Self.unpack, [target, parts.name], input: $0, output: STDERR_FILENO)
+        let codes: ExitCodes = try await Self.withLocalScript(Self.pack, [parts.directory, parts.name], mode: "r") {
+            try await run(in: name, Self.unpack, [target, parts.name], input: $0, output: STDERR_FILENO)
+        }
+        guard codes.container == Self.noToolsStatus else { return try check(codes) }
+        guard let parent = OpenDirectory(Array("\(parts.directory)/.".utf8)) else {
+            throw Failure("\(parts.directory): \(Errno(rawValue: errno))")
+        }
+        var command: ExecCommand = ExecCommand([], in: .replica(name))
+        command.copy = .with { ($0.path, $0.name, $0.upload) = (target, parts.name, true) }
+        command.hasInput = true
+        let status: Int = try await run(command, output: STDERR_FILENO) { process in
+            var packer: TreePacker = TreePacker(Array(parts.name.utf8), in: parent, for: .unpacker)
+            do {
+                while let bytes = try packer.next() { try await process.write(bytes) }
+            } catch let error as StellarError where error.code == .failedPrecondition {
+                // The node then reports the archive as incomplete.
+                console.note(error.message.singleLine)
             }
-        )
+            try await process.closeInput()
+        }
+        try check((status, 0))
     }
 
     typealias ExitCodes = (container: Int, local: Int)
@@ -217,7 +246,7 @@ struct Copy: Verb {
         guard codes.local == 0 else { throw Failure("the copy failed on this machine (exit code \(codes.local))") }
     }
 
-    /// Runs a script in the container. Returns its exit status.
+    /// Runs a script in the container. Returns its exit status, or ``noToolsStatus`` if the image lacks sh or tar.
     private func run(
         in name: String,
         _ script: String,
@@ -225,17 +254,31 @@ struct Copy: Verb {
         input: Int32?,
         output: Int32
     ) async throws -> Int {
-        var command = ExecCommand(["sh", "-c", script] + arguments, in: .replica(name))
-        command.node = node
+        let guarded: String = "command -v tar > /dev/null || exit \(Self.noToolsStatus)\n\(script)"
+        var command: ExecCommand = ExecCommand(["sh", "-c", guarded] + arguments, in: .replica(name))
+        command.copy = ReplicaExecCopy()
         command.hasInput = input != nil
+        do {
+            return try await run(command, output: output) { if let input { try await $0.sendInput(of: input) } }
+        } catch is ExecError {
+            return Self.noToolsStatus
+        }
+    }
+
+    private func run(
+        _ command: ExecCommand,
+        output: Int32,
+        feed: @escaping @Sendable (ExecProcess) async throws -> Void
+    ) async throws -> Int {
+        var command: ExecCommand = command
+        command.node = node
         return try await withCluster { [command] client in
             try await withThrowingTaskGroup(of: Void.self) { group in
                 defer { group.cancelAll() }
                 return try await client.exec(command) { event in
                     switch event {
                     case .notice(let text): console.note(text.singleLine)
-                    case .started(let process):
-                        if let input { group.addTask { try await process.sendInput(of: input) } }
+                    case .started(let process): group.addTask { try await feed(process) }
                     case .output(let bytes): _ = try FileBytes.write(bytes, to: output)
                     case .errorOutput(let bytes):
                         for line in bytes.split(separator: UInt8(ascii: "\n")) {

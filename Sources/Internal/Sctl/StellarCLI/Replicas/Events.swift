@@ -3,7 +3,6 @@ import StellarAPI
 import StellarClient
 import StellarCore
 import StellarPlatform
-import StellarRPC
 import SwiftProtobuf
 
 struct Events: AppVerb {
@@ -68,7 +67,7 @@ struct Events: AppVerb {
                 if batch.isCaughtUp { showPast() }
                 if limit == nil { show(batch.records) } else { past += batch.records }
             }
-        } catch  where error.rpcCode == .notFound {
+        } catch let error as StellarError where error.code == .notFound {
             // The name may exist on a missing node.
             try gaps.finish()
             throw error

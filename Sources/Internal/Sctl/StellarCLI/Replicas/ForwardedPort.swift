@@ -2,6 +2,7 @@ import ArgumentParser
 import NIOCore
 import NIOPosix
 import StellarAPI
+import StellarCore
 import StellarPlatform
 import StellarRPC
 import StellarRPCProtobuf
@@ -107,8 +108,7 @@ struct ForwardedConnection: Sendable {
         do {
             try await client.replicas.forward(start) { try await relay(through: $0) }
         } catch {
-            let reason = (error as? RPCError)?.message ?? "\(error)"
-            console.note("a forwarded connection failed: \(reason.singleLine)")
+            console.note("a forwarded connection failed: \(StellarError(of: error).message.singleLine)")
         }
         channel.close(promise: nil)
     }

@@ -13,13 +13,11 @@ struct LogPrinter {
     var showsTimes = false
     var isColoured = false
     var isRaw = true
-    var pattern: Regex<AnyRegexOutput>?
-    /// If set, lines are buffered, and ``flush()`` returns only this many of the last ones.
-    var last: Int?
 
-    private var kept: [[UInt8]] = []
     private var width = 0
     private var order: [String] = []
+    /// The prefix of each replica at the current width.
+    private var prefixes: [String: [UInt8]] = [:]
 
     init(
         isJSON: Bool = false,
@@ -32,47 +30,36 @@ struct LogPrinter {
         (self.isColoured, self.isRaw) = (isColoured, isRaw)
     }
 
-    mutating func lines(of batch: LogBatch<LogLine>) -> [UInt8] {
-        let past = batch.isCaughtUp ? flush() : []
-        return past + lines(batch.records)
-    }
+    mutating func lines(of batch: LogBatch<LogLine>) -> [UInt8] { lines(batch.records) }
 
     mutating func lines(_ records: [ReplicaLogRecord]) -> [UInt8] {
         var text: [UInt8] = []
         for record in records {
-            let line = Array(record.text)
-            if let pattern, String(decoding: line, as: UTF8.self).firstMatch(of: pattern) == nil { continue }
-            let shown = shown(record, line)
-            if let last {
-                kept.append(shown)
-                if kept.count > last * 2 + 100 { kept.removeFirst(kept.count - last) }
+            if isJSON {
+                text += JSONNode(record.json).text(indented: false).utf8
             } else {
-                text += shown
+                if showsTimes, record.hasTime { text += "\(record.time.text) ".utf8 }
+                if showsNames { text += prefix(of: record.replica) }
+                text += isRaw ? Array(record.text) : Array(visible(Array(record.text)).utf8)
             }
+            text.append(UInt8(ascii: "\n"))
         }
         return text
     }
 
-    /// Returns the buffered lines and stops buffering.
-    mutating func flush() -> [UInt8] {
-        guard let last else { return [] }
-        defer { (kept, self.last) = ([], nil) }
-        return Array(kept.suffix(last).joined())
-    }
-
-    private mutating func shown(_ record: ReplicaLogRecord, _ line: [UInt8]) -> [UInt8] {
-        if isJSON { return Array((JSONNode(record.json).text(indented: false) + "\n").utf8) }
-        var start = ""
-        if showsTimes, record.hasTime { start += record.time.text + " " }
-        if showsNames {
-            if !order.contains(record.replica) { order.append(record.replica) }
-            let label = Self.label(of: record.replica)
-            width = max(width, label.count)
-            let name = label + String(repeating: " ", count: width - label.count) + " | "
-            let colour = Self.colours[(order.firstIndex(of: record.replica) ?? 0) % Self.colours.count]
-            start += isColoured ? "\u{1B}[\(colour)m\(name)\u{1B}[0m" : name
+    private mutating func prefix(of replica: String) -> [UInt8] {
+        if let known = prefixes[replica] { return known }
+        if !order.contains(replica) { order.append(replica) }
+        let label: String = Self.label(of: replica)
+        if label.count > width {
+            width = label.count
+            prefixes = [:]
         }
-        return Array(start.utf8) + (isRaw ? line : Array(visible(line).utf8)) + [UInt8(ascii: "\n")]
+        let name: String = label + String(repeating: " ", count: width - label.count) + " | "
+        let colour: Int = Self.colours[(order.firstIndex(of: replica) ?? 0) % Self.colours.count]
+        let bytes: [UInt8] = Array((isColoured ? "\u{1B}[\(colour)m\(name)\u{1B}[0m" : name).utf8)
+        prefixes[replica] = bytes
+        return bytes
     }
 
     /// The replica's ID, or a name such as `shop.migrate #1` for the run of a job.

@@ -71,19 +71,13 @@ struct Logs: AppVerb {
             isColoured: isTerminal && !noColor && environmentVariable("NO_COLOR") == nil,
             isRaw: raw || !isTerminal
         )
-        printer.pattern = try grep.map { try Regex($0) }
         var query = try wanted.query(names)
-        if grep != nil {
-            // With --grep, -n counts matching lines, so apply it here instead of on the daemon.
-            printer.last = wanted.last.map(Int.init)
-            query.last = nil
-        }
+        query.pattern = grep
         var gaps = LogGaps(globals, isFollowing: wanted.follow)
         try await client.readLogs(query) { batch in
             gaps.add(from: batch)
             console.writeRecords(printer.lines(of: batch))
         }
-        console.writeRecords(printer.flush())
         try gaps.finish()
     }
 }

@@ -4,7 +4,6 @@ import StellarClient
 import StellarCompose
 import StellarCore
 import StellarPlatform
-import StellarRPC
 
 struct Run: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -16,7 +15,8 @@ struct Run: Verb {
             treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
             sctl exits with the command's exit code, with 127 if the command is not found, or with 125 if sctl fails.
 
-            A service runs as it is deployed, whatever your files say now. Nothing is built.
+            A deployed service runs as it is deployed, unless you add --build. Any other service of the project is \
+            built and run without being deployed, after the questions of a deploy. Its dependencies are started first.
 
             As in Docker, the command is passed to the entrypoint. A command after -- replaces the entrypoint instead. \
             Input and the terminal work as in 'sctl exec'. To name the project, write 'sctl -p APP run'.
@@ -26,9 +26,10 @@ struct Run: Verb {
             you pass, so do not start a second database server on the same data.
 
             EXAMPLES:
-              sctl run web rake db:migrate  # Run a migration in this project
-              sctl run busybox -- sh        # Open a shell in the cluster network
-              sctl run -p 8080:80 nginx     # Forward localhost:8080 to port 80
+              sctl run web rake db:migrate          # Run a command in this project
+              sctl run --build web rake db:migrate  # Run it with this checkout's code
+              sctl run busybox -- sh                # Open a shell in the cluster
+              sctl run -p 8080:80 nginx             # Forward localhost:8080 to port 80
             """
     )
 
@@ -50,7 +51,16 @@ struct Run: Verb {
     @Option(help: ArgumentHelp("Replace the entrypoint.", valueName: "command"))
     var entrypoint: String?
 
-    @Flag(help: .noDeps) var noDeps = false
+    @Flag(
+        help: "Run this checkout's version of the service. Running services, mounted files and secrets do not change."
+    )
+    var build: Bool = false
+
+    @Flag(help: "Do not start the service's dependencies.")
+    var noDeps: Bool = false
+
+    @OptionGroup var allow: AllowOption
+    @OptionGroup var answers: DeployAnswers
 
     @Argument(
         parsing: .captureForPassthrough,
@@ -84,42 +94,44 @@ struct Run: Verb {
     }
 
     /// Takes the name for a service of the project, else for a service of a deployed app, else for an image.
-    private func target(with client: ClusterClient) async throws -> ExecCommand.Target {
+    private func address(_ command: inout ExecCommand, with client: ClusterClient) async throws {
         let name = words[0]
-        guard !name.contains("/"), !name.contains(":") else { return .image(name) }
-        let resolver = try resolver(nil)
-        let resolved = try await resolver.target(name, for: .read)
-        let app = String(name.prefix { $0 != "." })
-        if resolved != name {
-            if resolver.project.services.contains(name) {
-                try await checkIsDeployed(name, as: resolved, client: client)
-            }
-            return .newContainer(service: resolved)
+        let resolver: NameResolver? = name.contains("/") || name.contains(":") ? nil : try resolver(nil)
+        let resolved: String = try await resolver?.target(name, for: .read) ?? name
+        let run: ServiceRun = ServiceRun(
+            deploy: try deploy(),
+            client: client,
+            name: resolved,
+            startsDependencies: !noDeps
+        )
+        if resolved != name, resolver?.project.services.contains(name) == true {
+            command.target = .newContainer(service: resolved)
+            return try await run.prepare(&command, as: name)
         }
-        if try await client.apps().knownItems.contains(where: { $0.name == app }) {
-            return .newContainer(service: name)
+        guard !build else {
+            throw ValidationError("--build needs a service of this directory's project, by its short name")
+        }
+        guard let resolver else { return }
+        let app = String(name.prefix { $0 != "." })
+        if try await resolved != name ? true : client.apps().knownItems.contains(where: { $0.name == app }) {
+            command.target = .newContainer(service: resolved)
+            return try await run.prepareDeployed()
         }
         guard resolver.project.problem == nil else {
             throw Failure(
                 "\(name) may be a service of that project; write APP.\(name), or \(name):latest for the image"
             )
         }
-        return .image(name)
     }
 
-    /// Throws if the service is not deployed, or if the checkout lacks one of the app's files.
-    private func checkIsDeployed(_ key: String, as fullName: String, client: ClusterClient) async throws {
-        guard let selection = Selection(fullName), let name = selection.service else { return }
-        guard try await client.definition(of: selection.app).app.service(named: name) != nil else {
-            throw Failure("\(fullName) is not deployed; to deploy it: \(Remedy("up", "-d", key))", status: .notFound)
-        }
-        var (options, lookups) = (LeadingOptions.current.projectOptions, DeployLookups(client: client))
-        try await lookups.addRememberedFiles(to: &options, in: ".")
-        guard let missing = options.drafts.flatMap(\.diagnostics).filter(\.isAboutMissingFile).nonEmpty else { return }
-        throw Failure(
-            missing,
-            notes: ["To run the deployed service without these files, write \(fullName) instead of \(key)."]
-        )
+    /// A deploy with this command's options.
+    private func deploy() throws -> Deploy {
+        var deploy: Deploy = try Deploy.parse([])
+        deploy.globals = globals
+        deploy.input.allow = allow
+        deploy.answers = answers
+        deploy.build = build
+        return deploy
     }
 
     func run() async throws {
@@ -129,11 +141,11 @@ struct Run: Verb {
         // A raw terminal does not return the cursor at a newline.
         let lineEnd = command.terminal == nil ? "" : "\r"
         let ports = try await ForwardedPort.open(try publish.map { try ForwardedPort($0) })
-        let status = try await withCluster { client in
-            command.target = try await target(with: client)
+        let status = try await withOneConnection { client in
+            try await address(&command, with: client)
             return try await options.run(command, with: client) { [console, publish] process in
                 guard !publish.isEmpty else { return }
-                try await client.connection.use { api in
+                try await client.call { api in
                     await ports.serve(process.container, on: process.node, api) { console.note($0 + lineEnd) }
                 }
             }

@@ -3,7 +3,7 @@ import StellarClient
 import StellarCore
 import Synchronization
 
-/// Shows a change to several sites: a line when a site starts or ends, and then one table.
+/// Shows a change to several sites: a line when a site starts, is live or ends, and then one table.
 final class SitesProgress: Sendable {
     /// How often a site's download gets a line.
     private static let pullInterval = Duration.seconds(15)
@@ -50,7 +50,9 @@ final class SitesProgress: Sendable {
         case .finished(let result):
             let seconds = sites.withLock { $0[result.site].map { (.now - $0.start).components.seconds } } ?? 0
             note(result.site, "\(result.outcome.text) (\(GoDuration.format(.seconds(seconds))))")
-        case .progress(let site, .status(let status)) where isVerbose || status.state == .failed:
+        case .progress(let site, .status(let status)):
+            if let live = status.live { return note(site, live.line(after: .now - console.start)) }
+            guard isVerbose || status.state == .failed else { return }
             let name = status.replica?.description ?? status.service
             note(site, "\(name) \(status.state.rawValue)" + (status.reason.map { ": \($0)" } ?? ""))
             for line in status.log { note(site, "  \(line)") }

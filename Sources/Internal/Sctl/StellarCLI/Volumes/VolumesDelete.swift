@@ -3,7 +3,6 @@ import StellarAPI
 import StellarClient
 import StellarCompose
 import StellarCore
-import StellarRPC
 import SwiftProtobuf
 
 struct VolumesCreate: Verb {
@@ -181,18 +180,12 @@ struct VolumesPrune: Verb {
             return console.note("to move them to the trash, add --yes")
         }
         let volumes = Set(unused.map(\.id)).sorted()
-        let console = console
-        let failures = try await withCluster { client in
-            var failures: [(volume: String, error: RPCError)] = []
-            for volume in volumes {
-                do {
-                    let outcome = try await client.deleteVolume(volume)
-                    if isTable { console.print("deleted \(volume) on \(outcome.nodeList)".singleLine) }
-                } catch let error as RPCError {
-                    failures.append((volume, error))
-                }
-            }
-            return failures
+        let failures: [(volume: String, error: StellarError)] = try await withCluster {
+            try await $0.deleteVolumes(volumes)
+        }
+        for volume in volumes where isTable && !failures.contains(where: { $0.volume == volume }) {
+            let nodes: String = unused.filter { $0.id == volume }.map(\.node).joined(separator: ", ")
+            console.print("deleted \(volume) on \(nodes)".singleLine)
         }
         if failures.count < volumes.count { console.note(VolumesDelete.undoHint("VOLUME")) }
         guard let first = failures.first else { return }

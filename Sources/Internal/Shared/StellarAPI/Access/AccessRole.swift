@@ -74,6 +74,9 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
         apps.isEmpty || Self.isPattern(app) && apps.contains { fnmatch($0, app, 0) == 0 }
     }
 
+    /// Returns whether the identity's role applies to an app, or to a service, replica or volume whose name starts with `APP.`.
+    package func covers(name: String) -> Bool { covers(app: name.appPart) }
+
     /// Returns the URI prefix that is shared by all identities with the given cluster and role.
     public static func prefix(cluster: String, _ role: AccessRole) -> String {
         "\(scheme)\(cluster)/\(role.rawValue)/"
@@ -109,4 +112,9 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
         }
         return String(validating: bytes, as: UTF8.self)
     }
+}
+
+extension String {
+    /// The app in a name such as `shop.web` or `shop`.
+    var appPart: String { String(prefix { $0 != "." }) }
 }

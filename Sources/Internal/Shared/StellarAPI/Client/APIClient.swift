@@ -30,9 +30,7 @@ public struct APIClient: Sendable {
     }
 
     private func prepare(_ method: RPCMethod) async throws {
-        guard let verifyNode else { return }
-        let isQuery = [.everyone, .role(.view)].contains(MethodAccess.needed(for: method))
-        if !isQuery || method.service == StellarMethods.Dashboard.serviceName { try await verifyNode() }
+        if let verifyNode, MethodRule.of(method).mayCarrySecret { try await verifyNode() }
     }
 
     func call<Request: Message, Response: Message>(

@@ -92,7 +92,7 @@ package actor ClusterConnection {
         } catch let error as RPCError where error.mayBeNodeFailure {
             await distrust()
             guard let relay = session.node.relay, error.connection != nil else { throw error }
-            throw relay.host.noResponse
+            throw relay.host.noResponse.withoutNode
         }
     }
 
@@ -126,7 +126,8 @@ package actor ClusterConnection {
             task.cancel()
         }
         // Another caller that was waiting for the same attempt may have cancelled it.
-        return task.isCancelled && !Task.isCancelled ? try await session() : try result.get()
+        if task.isCancelled && !Task.isCancelled { return try await session() }
+        do { return try result.get() } catch let error as StellarError { throw error.withoutNode }
     }
 
     private func open() async throws -> Session {
@@ -175,12 +176,16 @@ package actor ClusterConnection {
     }
 }
 
-extension Error {
-    /// The code of an `RPCError` or `StellarError`; nil for other errors.
-    package var rpcCode: RPCCode? {
-        (self as? RPCError)?.code ?? (self as? StellarError).map { RPCCode(rawValue: $0.code.rawValue) }
+extension StellarError {
+    /// This error, as the reason why the client has no node to talk to.
+    fileprivate var withoutNode: StellarError {
+        var error: StellarError = self
+        error.connectionFailure = .noNode
+        return error
     }
+}
 
-    /// Whether this is an `RPCError` or `StellarError` that the failure of the connected node could have caused.
-    package var mayBeNodeFailure: Bool { rpcCode == .unavailable || rpcCode == .deadlineExceeded }
+extension Error {
+    /// Whether the failure of the connected node could have caused this error.
+    package var mayBeNodeFailure: Bool { StellarError(of: self).isOutage }
 }

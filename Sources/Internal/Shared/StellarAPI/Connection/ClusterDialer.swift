@@ -209,6 +209,7 @@ struct ClusterDialer: Sendable {
     private func connection(to address: RPCAddress, tls: RPCTLSConfiguration.Client?) -> NodeConnection {
         var settings = configuration
         settings.tls = tls
+        settings.bulkCalls = BulkCalls(MethodRule.bulkMethods)
         return NodeConnection(
             rpc: RPCClient(address: address, configuration: settings, eventLoopGroup: eventLoopGroup, logger: logger)
         )

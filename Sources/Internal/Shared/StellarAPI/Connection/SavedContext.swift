@@ -118,7 +118,7 @@ package struct SavedContext: Sendable {
 
     private static func read(_ path: String, name: String) -> SavedContext? {
         guard let bytes = try? FileBytes.read(path, limit: LoginFile.maximumBytes) else { return nil }
-        let text = String(decoding: bytes, as: UTF8.self)
+        let text = String(decoding: TextFile(bytes).bytes, as: UTF8.self)
         if let login = LoginFile(text) { return SavedContext(name: name, path: path, content: .login(login)) }
         let lines = text.split(separator: "\n")
         guard lines.first == header[...], let line = lines.first(where: { $0.hasPrefix(mark) }) else { return nil }

@@ -34,22 +34,63 @@ extension RPCError {
     }
 
     private static let problemKey = "stellar-problem-bin"
+    private static let listenerKey: String = "stellar-listener-bin"
 
     /// Creates the status for an error. A list of problems that is too long for the metadata is only in the message.
     package init(cause: StellarError) {
         self.init(RPCCode(rawValue: cause.code.rawValue), cause.message)
+        for name in cause.listeners.map(\.rawValue).sorted() {
+            metadata.add(Self.listenerKey, binary: Array(name.utf8))
+        }
         guard cause.problems.count > 1, message.utf8.count <= Self.maximumBytes else { return }
         for problem in cause.problems { metadata.add(Self.problemKey, binary: Array(problem.utf8)) }
     }
 
-    /// The error that this status was created from.
+    /// The error that this status was created from, or the failure of the connection.
     package var cause: StellarError {
         let code = StellarError.Code(rawValue: code.rawValue) ?? .unknown
-        let problems = metadata.binaries(Self.problemKey).map { String(decoding: $0, as: UTF8.self) }
+        let problems: [String] = texts(Self.problemKey)
         let listed = StellarError(code, problems: problems)
         // A node that passes a status on may have added to its message.
-        return listed.message == message && !problems.isEmpty ? listed : StellarError(code, message)
+        var error: StellarError = listed.message == message && !problems.isEmpty ? listed : StellarError(code, message)
+        error.connectionFailure = connectionFailure
+        error.invalidFields = fieldViolations.map { AppFileError(path: $0.field, message: $0.description) }
+        error.listeners = Set(texts(Self.listenerKey).compactMap { ClusterListener(rawValue: $0) })
+        return error
     }
+
+    /// The ``cause`` as a user's client reports it. A problem with the login is the user's to fix, whereas between nodes,
+    /// it is an outage.
+    package var clientError: StellarError {
+        var error: StellarError = cause
+        if message.isEmpty { error.message = "the request failed (\(code))" }
+        switch error.connectionFailure {
+        case .refusedLogin?, .expiredLogin?: error.code = .unauthenticated
+        case .unusableLogin?: error.code = .invalidArgument
+        default: break
+        }
+        return error
+    }
+
+    private func texts(_ key: String) -> [String] { metadata.binaries(key).map { String(decoding: $0, as: UTF8.self) } }
+
+    private var connectionFailure: StellarError.ConnectionFailure? {
+        if let tls { return Self.tlsFailures[tls.code] ?? .handshake }
+        if isShutdown { return .shutdown }
+        switch connection {
+        case nil: return nil
+        case .notEstablished?: return .notEstablished
+        case .timedOut?: return .networkDown
+        case .lost?:
+            // why: libc's text
+            return ["timed out", "No route", "is unreachable"].contains { message.contains($0) } ? .networkDown : .lost
+        }
+    }
+
+    private static let tlsFailures: [RPCTLSError.Code: StellarError.ConnectionFailure] = [
+        .untrusted: .untrustedNode, .expired: .expiredNode, .refused: .refusedLogin, .refusedAsExpired: .expiredLogin,
+        .configuration: .unusableLogin, .notTLS: .notTLS,
+    ]
 
     /// The invalid fields that the daemon reported, each with its app file path and a description.
     ///

@@ -92,8 +92,11 @@ extension RuntimeEndpoint {
 
 extension JSONNode {
     fileprivate init(requestSpec spec: String) throws(AppFileErrors) {
+        let text: TextFile = TextFile(Array(spec.utf8))
+        let bytes: [UInt8]
+        do { bytes = try text.validated() } catch { throw AppFileErrors(error, in: text.bytes) }
         self = try AppFile.document(
-            Array(spec.utf8),
+            bytes,
             maximumSize: ApplicationCreateRequest.maximumSpecSize,
             maximumValues: ApplicationCreateRequest.maximumSpecValues
         )

@@ -125,7 +125,7 @@ extension APIClient {
             try await client.stream(StellarMethods.Application.scale, request, body)
         }
 
-        /// Scales services to 0, and remembers their number of replicas.
+        /// Scales services to 0, and keeps their number of replicas and their containers.
         public func stop(_ request: ApplicationStopRequest, _ body: (ApplicationProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.stop, request, body)
         }
@@ -687,6 +687,11 @@ extension APIClient {
             try await client.call(StellarMethods.PeerNode.findHostPaths, request)
         }
 
+        /// Returns the memory that is available on the host, and the memory that the given replicas use.
+        package func memory(_ request: PeerNodeMemoryRequest) async throws -> PeerNodeMemoryResponse {
+            try await client.call(StellarMethods.PeerNode.memory, request)
+        }
+
         /// Grants leases for replicas that must never run twice. Only one node at a time holds a replica's lease.
         package func lease(_ request: PeerNodeLeaseRequest) async throws -> PeerNodeLeaseResponse {
             try await client.call(StellarMethods.PeerNode.lease, request)
@@ -769,7 +774,7 @@ extension APIClient {
         }
 
         /// Identifies the copy that the called node already has of an incoming volume.
-        package func snapshot(_ request: PeerVolumeTransfer) async throws -> PeerVolumeSnapshotResponse {
+        package func snapshot(_ request: PeerVolumeSnapshotRequest) async throws -> PeerVolumeSnapshotResponse {
             try await client.call(StellarMethods.PeerVolumes.snapshot, request)
         }
 

@@ -204,6 +204,7 @@ public enum StellarMethods {
         package static let drain = RPCMethod(serviceName, "Drain")
         package static let takenPorts = RPCMethod(serviceName, "TakenPorts")
         package static let findHostPaths = RPCMethod(serviceName, "FindHostPaths")
+        package static let memory = RPCMethod(serviceName, "Memory")
         package static let lease = RPCMethod(serviceName, "Lease")
         package static let waitingHosts = RPCMethod(serviceName, "WaitingHosts")
         package static let admit = RPCMethod(serviceName, "Admit")

@@ -140,7 +140,8 @@ public nonisolated struct ApplicationCreateRequest: @unchecked Sendable {
   ///
   /// An entry starts with a kind (1 byte), the permissions (2 bytes) and a count (4 bytes), all big-endian. Kind 0 is a
   /// file, followed by `count` bytes. Kind 1 is a directory, followed by `count` children, sorted by the bytes of their
-  /// names. Each child is the length of its name (1 byte), the name in UTF-8, and an entry.
+  /// names. Each child is the length of its name (1 byte), the name in UTF-8, and an entry. Kind 2 is a symbolic link
+  /// in a directory, with permissions of 0, followed by its target in `count` bytes.
   public var files: [Data] {
     get {_storage._files}
     set {_uniqueStorage()._files = newValue}
@@ -312,11 +313,42 @@ public nonisolated struct ApplicationProgress: @unchecked Sendable {
     set {_uniqueStorage()._version = newValue}
   }
 
+  /// Set in a message of its own, when the new version serves and only its watch is left. The command can still fail,
+  /// and it can succeed without this message.
+  public var live: ApplicationLive {
+    get {_storage._live ?? ApplicationLive()}
+    set {_uniqueStorage()._live = newValue}
+  }
+  /// Returns true if `live` has been explicitly set.
+  public var hasLive: Bool {_storage._live != nil}
+  /// Clears the value of `live`. Subsequent reads from it will return its default value.
+  public mutating func clearLive() {_uniqueStorage()._live = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _storage = _StorageClass.defaultInstance
+}
+
+/// A new version that serves, and is being watched.
+public nonisolated struct ApplicationLive: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The services that the command has started, as app.service. There is at least one.
+  public var services: [String] = []
+
+  /// The URLs that have answered through the proxy, except those that lack a certificate or a DNS record.
+  public var urls: [ApplicationResult.URL] = []
+
+  /// The time until the watch ends.
+  public var remainingWatchMilliseconds: UInt32 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// How a command ended. Unless it succeeded, the call also ends with an error.
@@ -809,6 +841,9 @@ public nonisolated struct ApplicationStopRequest: Sendable {
 
   /// app or app.service. Global services are not stopped.
   public var name: String = String()
+
+  /// Also removes the containers with their files, even if they are stopped already. Volumes are kept.
+  public var discardContainers: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1370,7 +1405,7 @@ nonisolated extension ApplicationProvenance: SwiftProtobuf.Message, SwiftProtobu
 
 nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Progress"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}replica\0\u{1}node\0\u{1}state\0\u{1}layer\0\u{3}layer_status\0\u{1}offset\0\u{1}total\0\u{1}message\0\u{1}log\0\u{1}image\0\u{1}result\0\u{1}version\0\u{1}live\0")
 
   fileprivate class _StorageClass {
     var _replica: String = String()
@@ -1385,6 +1420,7 @@ nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf.
     var _image: String = String()
     var _result: ApplicationResult? = nil
     var _version: String = String()
+    var _live: ApplicationLive? = nil
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1407,6 +1443,7 @@ nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf.
       _image = source._image
       _result = source._result
       _version = source._version
+      _live = source._live
     }
   }
 
@@ -1437,6 +1474,7 @@ nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf.
         case 10: try { try decoder.decodeSingularStringField(value: &_storage._image) }()
         case 11: try { try decoder.decodeSingularMessageField(value: &_storage._result) }()
         case 12: try { try decoder.decodeSingularStringField(value: &_storage._version) }()
+        case 13: try { try decoder.decodeSingularMessageField(value: &_storage._live) }()
         default: break
         }
       }
@@ -1485,6 +1523,9 @@ nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf.
       if !_storage._version.isEmpty {
         try visitor.visitSingularStringField(value: _storage._version, fieldNumber: 12)
       }
+      try { if let v = _storage._live {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
+      } }()
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1506,10 +1547,51 @@ nonisolated extension ApplicationProgress: SwiftProtobuf.Message, SwiftProtobuf.
         if _storage._image != rhs_storage._image {return false}
         if _storage._result != rhs_storage._result {return false}
         if _storage._version != rhs_storage._version {return false}
+        if _storage._live != rhs_storage._live {return false}
         return true
       }
       if !storagesAreEqual {return false}
     }
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationLive: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Live"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}services\0\u{1}urls\0\u{3}remaining_watch_milliseconds\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.services) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.urls) }()
+      case 3: try { try decoder.decodeSingularUInt32Field(value: &self.remainingWatchMilliseconds) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.services.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.services, fieldNumber: 1)
+    }
+    if !self.urls.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.urls, fieldNumber: 2)
+    }
+    if self.remainingWatchMilliseconds != 0 {
+      try visitor.visitSingularUInt32Field(value: self.remainingWatchMilliseconds, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationLive, rhs: ApplicationLive) -> Bool {
+    if lhs.services != rhs.services {return false}
+    if lhs.urls != rhs.urls {return false}
+    if lhs.remainingWatchMilliseconds != rhs.remainingWatchMilliseconds {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2282,7 +2364,7 @@ nonisolated extension ApplicationScaleRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationStopRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".StopRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}discard_containers\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2291,6 +2373,7 @@ nonisolated extension ApplicationStopRequest: SwiftProtobuf.Message, SwiftProtob
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.discardContainers) }()
       default: break
       }
     }
@@ -2300,11 +2383,15 @@ nonisolated extension ApplicationStopRequest: SwiftProtobuf.Message, SwiftProtob
     if !self.name.isEmpty {
       try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
+    if self.discardContainers != false {
+      try visitor.visitSingularBoolField(value: self.discardContainers, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationStopRequest, rhs: ApplicationStopRequest) -> Bool {
     if lhs.name != rhs.name {return false}
+    if lhs.discardContainers != rhs.discardContainers {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

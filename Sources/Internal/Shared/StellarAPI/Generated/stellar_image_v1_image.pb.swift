@@ -73,7 +73,7 @@ public nonisolated struct ImagesPushRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Set only in the first message.
+  /// Set in the first message, and with PushStart.folder_changes once more.
   public var start: ImagesPushStart {
     get {_start ?? ImagesPushStart()}
     set {_start = newValue}
@@ -92,11 +92,39 @@ public nonisolated struct ImagesPushRequest: Sendable {
   /// Whether data is in the zlib format (RFC 1950). The limit applies to the uncompressed bytes.
   public var compressed: Bool = false
 
+  /// See PushStart.folder_changes.
+  public var folderPatch: ImagesFolderPatch {
+    get {_folderPatch ?? ImagesFolderPatch()}
+    set {_folderPatch = newValue}
+  }
+  /// Returns true if `folderPatch` has been explicitly set.
+  public var hasFolderPatch: Bool {self._folderPatch != nil}
+  /// Clears the value of `folderPatch`. Subsequent reads from it will return its default value.
+  public mutating func clearFolderPatch() {self._folderPatch = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _start: ImagesPushStart? = nil
+  fileprivate var _folderPatch: ImagesFolderPatch? = nil
+}
+
+/// Announces the changes to a mounted directory, which the daemon then requests like a blob.
+public nonisolated struct ImagesFolderPatch: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// Identifies the files that the changes result in.
+  public var digest: String = String()
+
+  /// The size of the changes in bytes. They must fit on the node's disk.
+  public var size: Int64 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 /// The places that have an image.
@@ -150,6 +178,11 @@ public nonisolated struct ImagesPushStart: Sendable {
 
   /// Any bytes. With these, Versions responds at once and without versions, so that a client can time its link.
   public var padding: Data = Data()
+
+  /// Has the daemon build the layer of a mounted directory from its previous version. The daemon sends a folder_listing, the
+  /// client a folder_patch, and the daemon the folder_layer. A second start then has the media type, the digest and the size.
+  /// FAILED_PRECONDITION asks for a push without this field.
+  public var folderChanges: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -258,6 +291,26 @@ public nonisolated struct ImagesPushResponse: Sendable {
   /// Clears the value of `rsyncInput`. Subsequent reads from it will return its default value.
   public mutating func clearRsyncInput() {self._rsyncInput = nil}
 
+  /// The next hashes of the files in a mounted directory's previous version, or empty at their end.
+  public var folderListing: Data {
+    get {_folderListing ?? Data()}
+    set {_folderListing = newValue}
+  }
+  /// Returns true if `folderListing` has been explicitly set.
+  public var hasFolderListing: Bool {self._folderListing != nil}
+  /// Clears the value of `folderListing`. Subsequent reads from it will return its default value.
+  public mutating func clearFolderListing() {self._folderListing = nil}
+
+  /// The layer that a folder_patch has given.
+  public var folderLayer: ImagesDescriptor {
+    get {_folderLayer ?? ImagesDescriptor()}
+    set {_folderLayer = newValue}
+  }
+  /// Returns true if `folderLayer` has been explicitly set.
+  public var hasFolderLayer: Bool {self._folderLayer != nil}
+  /// Clears the value of `folderLayer`. Subsequent reads from it will return its default value.
+  public mutating func clearFolderLayer() {self._folderLayer = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -265,6 +318,8 @@ public nonisolated struct ImagesPushResponse: Sendable {
   fileprivate var _request: ImagesBlobRequest? = nil
   fileprivate var _result: ImagesPushResult? = nil
   fileprivate var _rsyncInput: Data? = nil
+  fileprivate var _folderListing: Data? = nil
+  fileprivate var _folderLayer: ImagesDescriptor? = nil
 }
 
 /// Asks for a manifest, a configuration or a layer, from an offset to its end.
@@ -408,6 +463,9 @@ public nonisolated struct ImagesPruneRequest: Sendable {
 
   /// The digests of the images that may be lost, from the `only_copies` of a dry run.
   public var acceptedOnlyCopies: [String] = []
+
+  /// Accepts the loss of any image, so that no dry run is needed first.
+  public var acceptAnyOnlyCopy: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -563,7 +621,7 @@ nonisolated extension ImagesPullProgress: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}start\0\u{1}id\0\u{1}data\0\u{1}compressed\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}start\0\u{1}id\0\u{1}data\0\u{1}compressed\0\u{3}folder_patch\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -575,6 +633,7 @@ nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._M
       case 2: try { try decoder.decodeSingularUInt32Field(value: &self.id) }()
       case 3: try { try decoder.decodeSingularBytesField(value: &self.data) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.compressed) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._folderPatch) }()
       default: break
       }
     }
@@ -597,6 +656,9 @@ nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.compressed != false {
       try visitor.visitSingularBoolField(value: self.compressed, fieldNumber: 4)
     }
+    try { if let v = self._folderPatch {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -605,6 +667,42 @@ nonisolated extension ImagesPushRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.id != rhs.id {return false}
     if lhs.data != rhs.data {return false}
     if lhs.compressed != rhs.compressed {return false}
+    if lhs._folderPatch != rhs._folderPatch {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ImagesFolderPatch: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".FolderPatch"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}digest\0\u{1}size\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.digest) }()
+      case 2: try { try decoder.decodeSingularInt64Field(value: &self.size) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.digest.isEmpty {
+      try visitor.visitSingularStringField(value: self.digest, fieldNumber: 1)
+    }
+    if self.size != 0 {
+      try visitor.visitSingularInt64Field(value: self.size, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ImagesFolderPatch, rhs: ImagesFolderPatch) -> Bool {
+    if lhs.digest != rhs.digest {return false}
+    if lhs.size != rhs.size {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -647,7 +745,7 @@ nonisolated extension ImagesLookUpResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0\u{3}copy_of\0\u{1}padding\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}app\0\u{3}media_type\0\u{1}digest\0\u{1}size\0\u{3}supports_rsync\0\u{3}upload_only\0\u{3}copy_of\0\u{1}padding\0\u{3}folder_changes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -664,6 +762,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 7: try { try decoder.decodeSingularBoolField(value: &self.uploadOnly) }()
       case 8: try { try decoder.decodeSingularStringField(value: &self.copyOf) }()
       case 9: try { try decoder.decodeSingularBytesField(value: &self.padding) }()
+      case 10: try { try decoder.decodeSingularBoolField(value: &self.folderChanges) }()
       default: break
       }
     }
@@ -697,6 +796,9 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.padding.isEmpty {
       try visitor.visitSingularBytesField(value: self.padding, fieldNumber: 9)
     }
+    if self.folderChanges != false {
+      try visitor.visitSingularBoolField(value: self.folderChanges, fieldNumber: 10)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -710,6 +812,7 @@ nonisolated extension ImagesPushStart: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.uploadOnly != rhs.uploadOnly {return false}
     if lhs.copyOf != rhs.copyOf {return false}
     if lhs.padding != rhs.padding {return false}
+    if lhs.folderChanges != rhs.folderChanges {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -841,7 +944,7 @@ nonisolated extension ImagesDescriptor: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PushResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}request\0\u{1}result\0\u{3}rsync_input\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}request\0\u{1}result\0\u{3}rsync_input\0\u{3}folder_listing\0\u{3}folder_layer\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -852,6 +955,8 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 1: try { try decoder.decodeSingularMessageField(value: &self._request) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._result) }()
       case 3: try { try decoder.decodeSingularBytesField(value: &self._rsyncInput) }()
+      case 4: try { try decoder.decodeSingularBytesField(value: &self._folderListing) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._folderLayer) }()
       default: break
       }
     }
@@ -871,6 +976,12 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
     try { if let v = self._rsyncInput {
       try visitor.visitSingularBytesField(value: v, fieldNumber: 3)
     } }()
+    try { if let v = self._folderListing {
+      try visitor.visitSingularBytesField(value: v, fieldNumber: 4)
+    } }()
+    try { if let v = self._folderLayer {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -878,6 +989,8 @@ nonisolated extension ImagesPushResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs._request != rhs._request {return false}
     if lhs._result != rhs._result {return false}
     if lhs._rsyncInput != rhs._rsyncInput {return false}
+    if lhs._folderListing != rhs._folderListing {return false}
+    if lhs._folderLayer != rhs._folderLayer {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1124,7 +1237,7 @@ nonisolated extension ImagesDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PruneRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}dry_run\0\u{3}accepted_only_copies\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}dry_run\0\u{3}accepted_only_copies\0\u{3}accept_any_only_copy\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1134,6 +1247,7 @@ nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularBoolField(value: &self.dryRun) }()
       case 2: try { try decoder.decodeRepeatedStringField(value: &self.acceptedOnlyCopies) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.acceptAnyOnlyCopy) }()
       default: break
       }
     }
@@ -1146,12 +1260,16 @@ nonisolated extension ImagesPruneRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.acceptedOnlyCopies.isEmpty {
       try visitor.visitRepeatedStringField(value: self.acceptedOnlyCopies, fieldNumber: 2)
     }
+    if self.acceptAnyOnlyCopy != false {
+      try visitor.visitSingularBoolField(value: self.acceptAnyOnlyCopy, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ImagesPruneRequest, rhs: ImagesPruneRequest) -> Bool {
     if lhs.dryRun != rhs.dryRun {return false}
     if lhs.acceptedOnlyCopies != rhs.acceptedOnlyCopies {return false}
+    if lhs.acceptAnyOnlyCopy != rhs.acceptAnyOnlyCopy {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -104,6 +104,26 @@ public nonisolated struct PeerVolumeTransfer: Sendable {
   public init() {}
 }
 
+public nonisolated struct PeerVolumeSnapshotRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// As in VolumeTransfer.
+  public var volume: String = String()
+
+  public var token: String = String()
+
+  /// Asks for the digest of the data that the transfer with this token wrote.
+  public var digestOf: String = String()
+
+  public var wantsCompressions: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
 public nonisolated struct PeerVolumeSnapshotResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -118,6 +138,12 @@ public nonisolated struct PeerVolumeSnapshotResponse: Sendable {
   public var hasToken: Bool {self._token != nil}
   /// Clears the value of `token`. Subsequent reads from it will return its default value.
   public mutating func clearToken() {self._token = nil}
+
+  /// Covers the names and attributes of all files. Empty if the node lacks that data, or cannot tell.
+  public var digest: Data = Data()
+
+  /// The algorithms that the node's rsync has. A node that lists none knows neither the step "discard" nor VolumeMode.
+  public var compressions: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -143,6 +169,15 @@ public nonisolated struct PeerVolumeReceiveRequest: Sendable {
 
   public var step: String = String()
 
+  public var mode: PeerVolumeMode {
+    get {_mode ?? PeerVolumeMode()}
+    set {_mode = newValue}
+  }
+  /// Returns true if `mode` has been explicitly set.
+  public var hasMode: Bool {self._mode != nil}
+  /// Clears the value of `mode`. Subsequent reads from it will return its default value.
+  public mutating func clearMode() {self._mode = nil}
+
   /// In all later messages.
   public var data: Data = Data()
 
@@ -151,6 +186,25 @@ public nonisolated struct PeerVolumeReceiveRequest: Sendable {
   public init() {}
 
   fileprivate var _transfer: PeerVolumeTransfer? = nil
+  fileprivate var _mode: PeerVolumeMode? = nil
+}
+
+/// A TransferMode of the StellarVolumes module.
+public nonisolated struct PeerVolumeMode: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// One of the node's compressions; empty for none.
+  public var compression: String = String()
+
+  public var wholeFiles: Bool = false
+
+  public var background: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 public nonisolated struct PeerVolumeReceiveResponse: Sendable {
@@ -312,9 +366,54 @@ nonisolated extension PeerVolumeTransfer: SwiftProtobuf.Message, SwiftProtobuf._
   }
 }
 
+nonisolated extension PeerVolumeSnapshotRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".VolumeSnapshotRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}token\0\u{3}digest_of\0\u{3}wants_compressions\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.volume) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.token) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.digestOf) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.wantsCompressions) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.volume.isEmpty {
+      try visitor.visitSingularStringField(value: self.volume, fieldNumber: 1)
+    }
+    if !self.token.isEmpty {
+      try visitor.visitSingularStringField(value: self.token, fieldNumber: 2)
+    }
+    if !self.digestOf.isEmpty {
+      try visitor.visitSingularStringField(value: self.digestOf, fieldNumber: 3)
+    }
+    if self.wantsCompressions != false {
+      try visitor.visitSingularBoolField(value: self.wantsCompressions, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerVolumeSnapshotRequest, rhs: PeerVolumeSnapshotRequest) -> Bool {
+    if lhs.volume != rhs.volume {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.digestOf != rhs.digestOf {return false}
+    if lhs.wantsCompressions != rhs.wantsCompressions {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension PeerVolumeSnapshotResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".VolumeSnapshotResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}token\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}token\0\u{1}digest\0\u{1}compressions\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -323,6 +422,8 @@ nonisolated extension PeerVolumeSnapshotResponse: SwiftProtobuf.Message, SwiftPr
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self._token) }()
+      case 2: try { try decoder.decodeSingularBytesField(value: &self.digest) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.compressions) }()
       default: break
       }
     }
@@ -336,11 +437,19 @@ nonisolated extension PeerVolumeSnapshotResponse: SwiftProtobuf.Message, SwiftPr
     try { if let v = self._token {
       try visitor.visitSingularStringField(value: v, fieldNumber: 1)
     } }()
+    if !self.digest.isEmpty {
+      try visitor.visitSingularBytesField(value: self.digest, fieldNumber: 2)
+    }
+    if !self.compressions.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.compressions, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerVolumeSnapshotResponse, rhs: PeerVolumeSnapshotResponse) -> Bool {
     if lhs._token != rhs._token {return false}
+    if lhs.digest != rhs.digest {return false}
+    if lhs.compressions != rhs.compressions {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -348,7 +457,7 @@ nonisolated extension PeerVolumeSnapshotResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension PeerVolumeReceiveRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".VolumeReceiveRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}transfer\0\u{1}step\0\u{1}data\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}transfer\0\u{1}step\0\u{1}data\0\u{1}mode\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -359,6 +468,7 @@ nonisolated extension PeerVolumeReceiveRequest: SwiftProtobuf.Message, SwiftProt
       case 1: try { try decoder.decodeSingularMessageField(value: &self._transfer) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.step) }()
       case 3: try { try decoder.decodeSingularBytesField(value: &self.data) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._mode) }()
       default: break
       }
     }
@@ -378,13 +488,57 @@ nonisolated extension PeerVolumeReceiveRequest: SwiftProtobuf.Message, SwiftProt
     if !self.data.isEmpty {
       try visitor.visitSingularBytesField(value: self.data, fieldNumber: 3)
     }
+    try { if let v = self._mode {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerVolumeReceiveRequest, rhs: PeerVolumeReceiveRequest) -> Bool {
     if lhs._transfer != rhs._transfer {return false}
     if lhs.step != rhs.step {return false}
+    if lhs._mode != rhs._mode {return false}
     if lhs.data != rhs.data {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerVolumeMode: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".VolumeMode"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}compression\0\u{3}whole_files\0\u{1}background\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.compression) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.wholeFiles) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.background) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.compression.isEmpty {
+      try visitor.visitSingularStringField(value: self.compression, fieldNumber: 1)
+    }
+    if self.wholeFiles != false {
+      try visitor.visitSingularBoolField(value: self.wholeFiles, fieldNumber: 2)
+    }
+    if self.background != false {
+      try visitor.visitSingularBoolField(value: self.background, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerVolumeMode, rhs: PeerVolumeMode) -> Bool {
+    if lhs.compression != rhs.compression {return false}
+    if lhs.wholeFiles != rhs.wholeFiles {return false}
+    if lhs.background != rhs.background {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -153,6 +153,14 @@ public nonisolated struct ReplicaLogsRequest: Sendable {
   /// Keeps streaming new lines.
   public var follow: Bool = false
 
+  /// For Logs: lets the nodes omit the lines that contain none of these texts. There can be 8, with 1 to 256 bytes in
+  /// total. Other lines are returned too, such as those that have several records, so the caller must check each line.
+  /// `last` also counts the omitted lines. The view role searches the text in which secrets are masked.
+  public var searchTexts: [Data] = []
+
+  /// Whether `search_texts` match ASCII letters in either case.
+  public var searchIgnoresCase: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -265,7 +273,7 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// temporary container.
   public var node: String = String()
 
-  /// The executable and its arguments. Required unless `separate` or `image` is set.
+  /// The executable and its arguments. Required unless `separate`, `image`, `copy` or `undeployed` is set.
   public var command: [String] = []
 
   /// If set, the command gets a terminal of this size.
@@ -300,11 +308,55 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// In a temporary container, passes `command` to the entrypoint of the service or image.
   public var keepEntrypoint: Bool = false
 
+  /// Marks the call as a copy of files. It can then also select a replica that is stopped or keeps crashing.
+  public var copy: ReplicaExecCopy {
+    get {_copy ?? ReplicaExecCopy()}
+    set {_copy = newValue}
+  }
+  /// Returns true if `copy` has been explicitly set.
+  public var hasCopy: Bool {self._copy != nil}
+  /// Clears the value of `copy`. Subsequent reads from it will return its default value.
+  public mutating func clearCopy() {self._copy = nil}
+
+  /// Runs the command in a temporary container of a service as this deploy would make it, without deploying it.
+  /// `only_services` must name that one service. Leave `name` empty, and set `node` to the one in the deploy's plan.
+  public var undeployed: ApplicationCreateRequest {
+    get {_undeployed ?? ApplicationCreateRequest()}
+    set {_undeployed = newValue}
+  }
+  /// Returns true if `undeployed` has been explicitly set.
+  public var hasUndeployed: Bool {self._undeployed != nil}
+  /// Clears the value of `undeployed`. Subsequent reads from it will return its default value.
+  public mutating func clearUndeployed() {self._undeployed = nil}
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _terminal: ReplicaTerminalSize? = nil
+  fileprivate var _copy: ReplicaExecCopy? = nil
+  fileprivate var _undeployed: ApplicationCreateRequest? = nil
+}
+
+/// Without a command, the node itself copies these files, so that the image needs no tar. The archive is the output
+/// or the input of the call. Its exit status is 66 if there is nothing to download.
+public nonisolated struct ReplicaExecCopy: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// For a download, the directory that has `name`. For an upload, the destination, as for cp(1).
+  public var path: String = String()
+
+  /// The name of the file or directory that is copied, or `.` for the contents of a directory.
+  public var name: String = String()
+
+  /// The input must be in the exact form of GNU tar that sctl writes.
+  public var upload: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 public nonisolated struct ReplicaExecRequest: Sendable {
@@ -704,7 +756,7 @@ nonisolated extension ReplicaUsage: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension ReplicaLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogsRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}since\0\u{1}until\0\u{1}last\0\u{1}follow\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}since\0\u{1}until\0\u{1}last\0\u{1}follow\0\u{3}search_texts\0\u{3}search_ignores_case\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -718,6 +770,8 @@ nonisolated extension ReplicaLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._
       case 4: try { try decoder.decodeSingularMessageField(value: &self._until) }()
       case 5: try { try decoder.decodeSingularUInt32Field(value: &self._last) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.follow) }()
+      case 7: try { try decoder.decodeRepeatedBytesField(value: &self.searchTexts) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.searchIgnoresCase) }()
       default: break
       }
     }
@@ -746,6 +800,12 @@ nonisolated extension ReplicaLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if self.follow != false {
       try visitor.visitSingularBoolField(value: self.follow, fieldNumber: 6)
     }
+    if !self.searchTexts.isEmpty {
+      try visitor.visitRepeatedBytesField(value: self.searchTexts, fieldNumber: 7)
+    }
+    if self.searchIgnoresCase != false {
+      try visitor.visitSingularBoolField(value: self.searchIgnoresCase, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -756,6 +816,8 @@ nonisolated extension ReplicaLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs._until != rhs._until {return false}
     if lhs._last != rhs._last {return false}
     if lhs.follow != rhs.follow {return false}
+    if lhs.searchTexts != rhs.searchTexts {return false}
+    if lhs.searchIgnoresCase != rhs.searchIgnoresCase {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -912,7 +974,7 @@ nonisolated extension ReplicaTerminalSize: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ExecStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}command\0\u{1}terminal\0\u{1}user\0\u{1}workdir\0\u{1}env\0\u{1}input\0\u{1}separate\0\u{1}image\0\u{3}keep_entrypoint\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}command\0\u{1}terminal\0\u{1}user\0\u{1}workdir\0\u{1}env\0\u{1}input\0\u{1}separate\0\u{1}image\0\u{3}keep_entrypoint\0\u{1}copy\0\u{1}undeployed\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -931,6 +993,8 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 9: try { try decoder.decodeSingularBoolField(value: &self.separate) }()
       case 10: try { try decoder.decodeSingularStringField(value: &self.image) }()
       case 11: try { try decoder.decodeSingularBoolField(value: &self.keepEntrypoint) }()
+      case 12: try { try decoder.decodeSingularMessageField(value: &self._copy) }()
+      case 13: try { try decoder.decodeSingularMessageField(value: &self._undeployed) }()
       default: break
       }
     }
@@ -974,6 +1038,12 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
     if self.keepEntrypoint != false {
       try visitor.visitSingularBoolField(value: self.keepEntrypoint, fieldNumber: 11)
     }
+    try { if let v = self._copy {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 12)
+    } }()
+    try { if let v = self._undeployed {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -989,6 +1059,48 @@ nonisolated extension ReplicaExecStart: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.separate != rhs.separate {return false}
     if lhs.image != rhs.image {return false}
     if lhs.keepEntrypoint != rhs.keepEntrypoint {return false}
+    if lhs._copy != rhs._copy {return false}
+    if lhs._undeployed != rhs._undeployed {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ReplicaExecCopy: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".ExecCopy"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}path\0\u{1}name\0\u{1}upload\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.path) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.upload) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.path.isEmpty {
+      try visitor.visitSingularStringField(value: self.path, fieldNumber: 1)
+    }
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 2)
+    }
+    if self.upload != false {
+      try visitor.visitSingularBoolField(value: self.upload, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ReplicaExecCopy, rhs: ReplicaExecCopy) -> Bool {
+    if lhs.path != rhs.path {return false}
+    if lhs.name != rhs.name {return false}
+    if lhs.upload != rhs.upload {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

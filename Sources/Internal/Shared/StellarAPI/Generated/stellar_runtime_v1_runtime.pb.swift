@@ -278,7 +278,7 @@ public nonisolated struct RuntimeReplica: Sendable {
   /// Clears the value of `status`. Subsequent reads from it will return its default value.
   public mutating func clearStatus() {self._status = nil}
 
-  /// The digest that the image's tag resolved to at the last deploy. All replicas run this digest.
+  /// The digest of the image that this replica runs.
   public var imageDigest: String = String()
 
   /// Whether the service is a job.

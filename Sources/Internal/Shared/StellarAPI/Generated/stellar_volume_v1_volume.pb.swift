@@ -487,6 +487,10 @@ public nonisolated struct VolumeDeleteRequest: Sendable {
   /// Deletes only this node's data. Empty deletes the volume and all of its copies.
   public var node: String = String()
 
+  /// Up to 999 more volumes of the same app. None is deleted if one of them is refused. Stellar 0.6 ignores them, so
+  /// check the outcome's `volumes`.
+  public var others: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1375,7 +1379,7 @@ nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".DeleteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}others\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1385,6 +1389,7 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.others) }()
       default: break
       }
     }
@@ -1397,12 +1402,16 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
+    if !self.others.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.others, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeDeleteRequest, rhs: VolumeDeleteRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.others != rhs.others {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -23,8 +23,7 @@ final class ClientConnection: HTTP2Connection {
     func makeSession() throws(HTTP2Error) -> HTTP2Session {
         var settings = HTTP2Session.Settings()
         settings.streamWindow = core.configuration.streamWindow
-        // The connection's credit returns as bytes come, so this window only has to cover the bytes in flight.
-        settings.connectionWindow = core.configuration.streamWindow * 4
+        settings.connectionWindow = HTTP2Session.connectionWindow(forStreamWindow: settings.streamWindow)
         return try HTTP2Session(role: .client, settings: settings)
     }
 

@@ -13,6 +13,7 @@ enum ClientCommand: Sendable {
     case finish(ClientMachine.CallID)
     case cancel(ClientMachine.CallID)
     case credit(ClientMachine.CallID, Int)
+    case widen(ClientMachine.CallID, to: Int)
     case close(Eventually<Void>?)
 }
 
@@ -63,6 +64,7 @@ final class ClientCore: LoopMailboxReceiver {
         case .finish(let id): machine.finishSending(id)
         case .cancel(let id): machine.cancel(id)
         case .credit(let id, let count): machine.read(id, count)
+        case .widen(let id, let size): machine.widen(id, to: size)
         case .close(let done):
             if let done { closing.append(done) }
             machine.close(now: .now())
@@ -128,6 +130,7 @@ final class ClientCore: LoopMailboxReceiver {
         case .finish(let id, let stream): session(id)?.finish(stream, trailers: nil)
         case .reset(let id, let stream, let code): session(id)?.reset(stream, code)
         case .credit(let id, let stream, let count): session(id)?.consume(stream, count)
+        case .widen(let id, let stream, let size): session(id)?.widen(stream, to: size)
         case .creditConnection(let id, let count): session(id)?.consumeConnection(count)
         case .ping(let id): session(id)?.ping(0)
         case .goAway(let id): session(id)?.goAway(.noError)
@@ -186,9 +189,10 @@ final class ClientCore: LoopMailboxReceiver {
             }
             let bootstrap = ClientBootstrap(group: eventLoop)
                 .connectTimeout(TimeAmount(configuration.connectTimeout))
-                .channelInitializer { [isName] channel in
+                .channelInitializer { [isName, address] channel in
                     channel.eventLoop.makeCompletedFuture {
                         let (connection, session, tlsHandler) = bound.value
+                        if case .tcp = address { channel.limitUnsentBytes() }
                         let pipeline = channel.pipeline.syncOperations
                         func setUp() throws {
                             try pipeline.addHandler(tlsHandler ?? PlaintextProbe())

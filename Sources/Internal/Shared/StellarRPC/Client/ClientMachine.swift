@@ -29,6 +29,7 @@ package struct ClientMachine {
         case finish(ConnectionID, Int32)
         case reset(ConnectionID, Int32, HTTP2ErrorCode)
         case credit(ConnectionID, Int32, Int)
+        case widen(ConnectionID, Int32, to: Int)
         case creditConnection(ConnectionID, Int)
         case ping(ConnectionID)
         case goAway(ConnectionID)
@@ -124,6 +125,12 @@ package struct ClientMachine {
         invariant(count > 0, "credit is a number of bytes read")
         guard let place = calls[id]?.place else { return }
         effects.append(.credit(place.connection, place.stream, count))
+    }
+
+    /// Raises the receive window of a bulk call to `size` bytes.
+    package mutating func widen(_ id: CallID, to size: Int) {
+        guard let place = calls[id]?.place else { return }
+        effects.append(.widen(place.connection, place.stream, to: size))
     }
 
     package mutating func cancel(_ id: CallID) {

@@ -23,7 +23,9 @@ public final class RPCClient: Sendable {
         logger: Logger = Logger(label: "stellar.rpc.client", factory: { _ in SwiftLogNoOpLogHandler() })
     ) {
         self.address = address
-        self.configuration = configuration
+        var own: RPCClientConfiguration = configuration
+        own.bulkCalls = configuration.bulkCalls.forOneConnection()
+        self.configuration = own
         let mailbox = LoopMailbox<ClientCommand>(eventLoop: eventLoopGroup.next())
         self.mailbox = mailbox
         mailbox.eventLoop.execute {

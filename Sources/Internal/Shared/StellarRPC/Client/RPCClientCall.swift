@@ -30,7 +30,10 @@ public final class RPCClientCall: Sendable {
         // A timeout far below zero would overflow into a far deadline.
         deadline = options.timeout.map { .now() + TimeAmount(max($0, .zero)) }
         gate = SendGate(limit: configuration.sendBufferLimit)
-        inbox = MessageInbox { mailbox.send(.credit(id, $0)) }
+        let window: BulkWindow? = configuration.bulkCalls.window(for: method, size: configuration.streamWindow) {
+            mailbox.send(.widen(id, to: $0))
+        }
+        inbox = MessageInbox(window: window) { mailbox.send(.credit(id, $0)) }
     }
 
     /// Sends a request message, suspending while the call's send buffer is full.

@@ -39,6 +39,9 @@ public struct RPCClientConfiguration: Sendable {
     /// Gbit/s link with a round-trip time of 0.8 ms.
     public var streamWindow = 1 << 20
 
+    /// The methods whose receive windows grow beyond ``streamWindow``.
+    package var bulkCalls: BulkCalls = BulkCalls()
+
     /// The number of unsent bytes per call at which `send` suspends. The default is about two socket buffers.
     public var sendBufferLimit = 256 << 10
 

@@ -28,6 +28,8 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
 
     /// Bytes written between two checks of the channel's writability: one or two socket buffers.
     static let writeChunk = 128 << 10
+    /// A chunk ends once it has this many bytes. The last frame and TLS then still fit, so no buffer has to grow and be copied.
+    private static let fullChunk: Int = writeChunk - (20 << 10)
 
     /// The time allowed for flushing the final output, including GOAWAY, before the channel is closed anyway.
     static let closeTimeout = TimeAmount.seconds(5)
@@ -232,7 +234,7 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
         while more, context.channel.isWritable {
             var buffer = context.channel.allocator.buffer(capacity: min(Self.writeChunk, max(512, lastChunk * 2)))
             do throws(HTTP2Error) {
-                more = try session.produceOutput(into: &buffer, limit: Self.writeChunk)
+                more = try session.produceOutput(into: &buffer, limit: Self.fullChunk)
             } catch {
                 close(error)
                 return false

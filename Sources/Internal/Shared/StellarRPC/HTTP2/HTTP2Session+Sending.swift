@@ -64,6 +64,18 @@ extension HTTP2Session {
         nghttp2_session_consume_stream(handle, stream, count)
     }
 
+    /// Raises a stream's receive window to `size` bytes, and the connection's to match.
+    package func widen(_ stream: Int32, to size: Int) {
+        let flags: UInt8 = UInt8(NGHTTP2_FLAG_NONE.rawValue)
+        nghttp2_session_set_local_window_size(handle, flags, stream, Int32(clamping: size))
+        let total: Int32 = Int32(clamping: Self.connectionWindow(forStreamWindow: size))
+        guard total > nghttp2_session_get_effective_local_window_size(handle) else { return }
+        nghttp2_session_set_local_window_size(handle, flags, 0, total)
+    }
+
+    /// A connection's credit returns as bytes arrive, so its window costs no memory, and only has to cover the bytes in flight.
+    package static func connectionWindow(forStreamWindow size: Int) -> Int { size * 4 }
+
     package func ping(_ payload: UInt64) {
         withUnsafeBytes(of: payload) {
             _ = nghttp2_submit_ping(

@@ -173,6 +173,7 @@ public final class RPCServer: Sendable {
             )
             throw RPCError(.resourceExhausted, "too many connections")
         }
+        if case .tcp = address { channel.limitUnsentBytes() }
         let pipeline = channel.pipeline.syncOperations
         do {
             if let tls { try pipeline.addHandler(try tls.makeHandler()) }

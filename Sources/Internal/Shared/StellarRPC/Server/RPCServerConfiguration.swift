@@ -24,6 +24,9 @@ public struct RPCServerConfiguration: Sendable {
     /// The flow-control receive window of each stream, in bytes (RFC 9113 section 6.9).
     public var streamWindow = 256 << 10
 
+    /// The methods whose receive windows grow beyond ``streamWindow``.
+    package var bulkCalls: BulkCalls = BulkCalls()
+
     /// The number of unsent bytes per call at which `send` suspends.
     public var sendBufferLimit = 256 << 10
 

@@ -58,27 +58,24 @@ public struct RPCMethodHandler: Sendable {
         return handler
     }
 
-    /// Returns a copy of the handler that runs `check` first, and fails if that throws.
-    package func preceded(by check: @escaping @Sendable (RPCServerCall) async throws -> Void) -> RPCMethodHandler {
-        let checked: Body =
+    /// Returns a copy of the handler that runs inside `wrapper`, which must either call its second argument once or throw.
+    package func wrapped(
+        in wrapper: @escaping @Sendable (RPCServerCall, () async throws -> Void) async throws -> Void
+    ) -> RPCMethodHandler {
+        let wrapped: Body =
             switch body {
             case .unary(let body):
                 .unary { request, call in
-                    try await check(call)
-                    return try await body(request, call)
+                    var response: ByteBuffer = ByteBuffer()
+                    try await wrapper(call) { response = try await body(request, call) }
+                    return response
                 }
             case .serverStreaming(let body):
-                .serverStreaming { request, call in
-                    try await check(call)
-                    try await body(request, call)
-                }
+                .serverStreaming { request, call in try await wrapper(call) { try await body(request, call) } }
             case .streaming(let body):
-                .streaming { call in
-                    try await check(call)
-                    try await body(call)
-                }
+                .streaming { call in try await wrapper(call) { try await body(call) } }
             }
-        return RPCMethodHandler(name: name, body: checked, maxRequestSize: maxRequestSize)
+        return RPCMethodHandler(name: name, body: wrapped, maxRequestSize: maxRequestSize)
     }
 
     /// Creates a handler that takes one encoded request and returns one encoded response.

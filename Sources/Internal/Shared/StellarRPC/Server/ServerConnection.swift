@@ -6,6 +6,7 @@ import StellarInvariants
 enum ServerCommand: Sendable {
     case message(Int32, ByteBuffer)
     case credit(Int32, Int)
+    case widen(Int32, to: Int)
     /// A handler is done: its response, if it returned one, and its status.
     case done(Int32, ByteBuffer?, RPCError?, trailers: RPCMetadata)
     case drain
@@ -25,6 +26,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
     let mailbox: LoopMailbox<ServerCommand>
     private let eventLoop: any EventLoop
     private let shared: ServerShared
+    private let bulkCalls: BulkCalls
     private var machine: ServerConnectionMachine
     private var handler: HTTP2ChannelHandler?
     private var caller: Caller
@@ -39,6 +41,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
 
     init(shared: ServerShared, caller: Caller, eventLoop: any EventLoop) {
         self.shared = shared
+        bulkCalls = shared.configuration.bulkCalls.forOneConnection()
         self.caller = caller
         self.eventLoop = eventLoop
         mailbox = LoopMailbox(eventLoop: eventLoop)
@@ -50,7 +53,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         let configuration = shared.configuration
         var settings = HTTP2Session.Settings()
         settings.streamWindow = configuration.streamWindow
-        settings.connectionWindow = configuration.streamWindow * 4
+        settings.connectionWindow = HTTP2Session.connectionWindow(forStreamWindow: settings.streamWindow)
         settings.maxConcurrentStreams = configuration.limits.maxConcurrentStreams
         settings.maxHeaderListSize = configuration.limits.maxHeaderListSize
         settings.maxContinuations = configuration.limits.maxContinuations
@@ -72,6 +75,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         switch command {
         case .message(let id, let message): machine.send(id, message)
         case .credit(let id, let count): machine.read(id, count)
+        case .widen(let id, let size): machine.widen(id, to: size)
         case .done(let id, let response, let error, let trailers):
             machine.handlerDone(id, response, error, trailers: trailers)
         case .drain: machine.drain()
@@ -164,6 +168,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
             streams[id]?.deadline?.cancel()
         case .reset(let id, let code): session?.reset(id, code)
         case .credit(let id, let count): session?.consume(id, count)
+        case .widen(let id, let size): session?.widen(id, to: size)
         case .creditConnection(let count): session?.consumeConnection(count)
         case .ping(let payload): session?.ping(payload)
         case .announceGoAway: session?.announceGoAway()
@@ -219,8 +224,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
             head: head,
             caller: caller,
             stream: id,
-            inbox: entry.handler.collectsRequest
-                ? nil : MessageInbox(unread: held) { [mailbox] in mailbox.send(.credit(id, $0)) },
+            inbox: entry.handler.collectsRequest ? nil : makeInbox(id, for: entry.method),
             gate: entry.handler.returnsResponse ? nil : SendGate(limit: shared.configuration.sendBufferLimit),
             mailbox: mailbox
         )
@@ -233,6 +237,13 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         }
         streams[id] = stream
         openCalls.add(1)
+    }
+
+    private func makeInbox(_ id: Int32, for method: RPCMethod) -> MessageInbox {
+        let window: BulkWindow? = bulkCalls.window(for: method, size: shared.configuration.streamWindow) { [mailbox] in
+            mailbox.send(.widen(id, to: $0))
+        }
+        return MessageInbox(unread: held, window: window) { [mailbox] in mailbox.send(.credit(id, $0)) }
     }
 
     private func start(_ id: Int32, _ request: ByteBuffer?) {

@@ -63,6 +63,12 @@ extension ServerConnectionMachine {
         effects.append(.credit(id, count))
     }
 
+    /// Raises the receive window of a bulk call to `size` bytes.
+    package mutating func widen(_ id: Int32, to size: Int) {
+        guard calls[id] != nil else { return }
+        effects.append(.widen(id, to: size))
+    }
+
     /// A handler is done: its response, if it returned one, and its status.
     package mutating func handlerDone(_ id: Int32, _ response: ByteBuffer?, _ error: RPCError?, trailers: RPCMetadata) {
         // Below zero the limit of running handlers would rise with each call.

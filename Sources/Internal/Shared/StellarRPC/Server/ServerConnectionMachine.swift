@@ -18,6 +18,7 @@ package struct ServerConnectionMachine {
         case trailersOnly(Int32, [HTTP2Header])
         case reset(Int32, HTTP2ErrorCode)
         case credit(Int32, Int)
+        case widen(Int32, to: Int)
         case creditConnection(Int)
         case ping(UInt64)
         case announceGoAway

@@ -1,4 +1,3 @@
-import DequeModule
 package import NIOCore
 import StellarInvariants
 import Synchronization
@@ -10,7 +9,7 @@ import Synchronization
 /// plus one incomplete message.
 package final class MessageInbox: Sendable {
     private struct State {
-        var queue = Deque<ByteBuffer>()
+        var queue: MessageQueue = MessageQueue()
         var queuedBytes = 0
         /// Flow-control credit that has not been returned to the peer yet.
         var heldCredit = 0
@@ -22,17 +21,23 @@ package final class MessageInbox: Sendable {
     private let state = Mutex(State())
     private let returnCredit: @Sendable (Int) -> Void
     private let unread: SharedCount?
+    private let window: BulkWindow?
+
+    /// The most memory that a queued message takes besides its bytes.
+    private static let messageOverhead: Int = 128
 
     /// - Parameters:
-    ///   - unread: counts the unread bytes.
+    ///   - unread: counts the memory of the unread messages.
+    ///   - window: follows the reader's pace, if the call is a bulk call.
     ///   - returnCredit: called in the reading task, on any thread.
-    package init(unread: SharedCount? = nil, returnCredit: @escaping @Sendable (Int) -> Void) {
+    package init(unread: SharedCount? = nil, window: BulkWindow?, returnCredit: @escaping @Sendable (Int) -> Void) {
         self.unread = unread
+        self.window = window
         self.returnCredit = returnCredit
     }
 
     deinit {
-        unread?.add(-queuedBytes)
+        unread?.add(-state.withLock { $0.queuedBytes + $0.queue.count * Self.messageOverhead })
     }
 
     /// The unread bytes.
@@ -57,7 +62,7 @@ package final class MessageInbox: Sendable {
                 for message in messages {
                     state.queue.append(message)
                     state.queuedBytes += message.readableBytes
-                    unread?.add(message.readableBytes)
+                    unread?.add(message.readableBytes + Self.messageOverhead)
                 }
             }
             guard state.queue.isEmpty else { return (waiter, first, 0) }
@@ -85,7 +90,13 @@ package final class MessageInbox: Sendable {
     /// - Throws: the error that ended the sequence, after the messages before it; `cancelled` when the reading task is
     ///   cancelled.
     package func next() async throws -> ByteBuffer? {
-        if let step = take() { return try step.get() }
+        let message: ByteBuffer? = if let step = take() { try step.get() } else { try await wait() }
+        window?.didRead(message?.readableBytes ?? 0)
+        return message
+    }
+
+    private func wait() async throws -> ByteBuffer? {
+        window?.readerWaits()
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<ByteBuffer?, any Error>) in
                 park(continuation)
@@ -133,7 +144,7 @@ package final class MessageInbox: Sendable {
             state.queuedBytes -= message.readableBytes
             // A drifting count would hide unread bytes from the server's memory limit.
             invariant(state.queue.isEmpty ? state.queuedBytes == 0 : state.queuedBytes >= 0, "each message counts once")
-            unread?.add(-message.readableBytes)
+            unread?.add(-message.readableBytes - Self.messageOverhead)
             // No more bytes come after the end, so the peer needs no credit.
             guard state.end == nil else { return (.success(message), 0) }
             let worth = message.readableBytes + MessageFramer.prefixLength

@@ -109,6 +109,8 @@ package struct TLSEngine: ~Copyable {
         var effects: [Effect] = []
         var failure: RPCTLSError?
         var ciphertext = ByteBuffer()
+        // A record of 16 KiB grows by less than 32 bytes.
+        ciphertext.reserveCapacity(plaintext.readableBytes + plaintext.readableBytes / 512 + 32)
         plaintext.withUnsafeReadableBytes { bytes in
             var rest = bytes[...]
             while failure == nil, !rest.isEmpty {

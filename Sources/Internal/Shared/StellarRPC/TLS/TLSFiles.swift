@@ -1,4 +1,5 @@
 internal import CStellarOpenSSL
+import StellarCore
 internal import StellarPlatform
 import SystemPackage
 

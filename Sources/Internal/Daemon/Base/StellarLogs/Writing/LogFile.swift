@@ -1,4 +1,8 @@
+#if hasFeature(Embedded)
+import CStellarLibc
+#else
 import Glibc
+#endif
 
 /// An append-only log with size-based rotation: the current file is `log`, and older files are `log.1`, `log.2` and so
 /// on.
@@ -22,15 +26,15 @@ package struct LogFile: ~Copyable {
     ///   - maximumFiles: The number of files to keep, at least 1.
     package init(_ path: String, maximumBytes: Int, maximumFiles: Int) {
         (self.path, self.maximumBytes, self.maximumFiles) = (path, maximumBytes, max(maximumFiles, 1))
-        open()
+        openFile()
     }
 
     deinit {
         if descriptor >= 0 { close(descriptor) }
     }
 
-    private mutating func open() {
-        descriptor = Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, Self.mode)
+    private mutating func openFile() {
+        descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, Self.mode)
         var status = stat()
         size = descriptor >= 0 && fstat(descriptor, &status) == 0 ? Int(status.st_size) : 0
     }
@@ -39,29 +43,29 @@ package struct LogFile: ~Copyable {
     package mutating func append(_ records: [UInt8]) {
         guard !records.isEmpty else { return }
         if lostBytes > 0, note("\(lostBytes) bytes of output were lost: the disk was full") { lostBytes = 0 }
-        if !write(records) { lostBytes += records.count }
+        if !store(records) { lostBytes += records.count }
         if isCut, note("older output was removed: the disk is full") { isCut = false }
         if size >= maximumBytes { rotate() }
     }
 
     private mutating func note(_ text: String) -> Bool {
-        write(LogRecord.header(LogTime.bytes(Self.now()), .stderr, isEnd: true) + Array("stellar: \(text)\n".utf8))
+        store(LogRecord.header(LogTime.bytes(Self.now()), .stderr, isEnd: true) + Array("stellar: \(text)\n".utf8))
     }
 
-    private mutating func write(_ bytes: [UInt8]) -> Bool {
+    private mutating func store(_ bytes: [UInt8]) -> Bool {
         // An operator may have deleted or truncated the file to free space.
         var status = stat()
         if descriptor >= 0, fstat(descriptor, &status) == 0, status.st_nlink == 0 {
             close(descriptor)
             descriptor = -1
         }
-        if descriptor < 0 { open() }
+        if descriptor < 0 { openFile() }
         while descriptor >= 0 {
             size = max(0, Int(lseek(descriptor, 0, SEEK_END)))
             var written = 0
             while written < bytes.count {
                 let count = bytes.withUnsafeBytes { bytes in
-                    Glibc.write(descriptor, bytes.baseAddress?.advanced(by: written), bytes.count - written)
+                    write(descriptor, bytes.baseAddress?.advanced(by: written), bytes.count - written)
                 }
                 if count < 0, errno == EINTR { continue }
                 guard count > 0 else { break }
@@ -90,7 +94,7 @@ package struct LogFile: ~Copyable {
         // Truncate it too, or a reader that has it open would keep its blocks allocated.
         ftruncate(descriptor, 0)
         close(descriptor)
-        open()
+        openFile()
         isCut = true
         return true
     }
@@ -101,7 +105,7 @@ package struct LogFile: ~Copyable {
             rename(number == 1 ? path : "\(path).\(number - 1)", "\(path).\(number)")
         }
         if maximumFiles == 1 { unlink(path) }
-        open()
+        openFile()
     }
 
     package static func now() -> Int64 {

@@ -6,7 +6,8 @@
 /// The time, stream and tag have fixed widths. The tag is `F` (full) for the last part of a line, and `P` (partial) for
 /// earlier parts.
 package struct LogRecord: Sendable, Hashable {
-    package enum Stream: String, Sendable, Hashable, CaseIterable {
+    /// It has no raw values, because `stellar-log` cannot compare strings.
+    package enum Stream: Sendable, Hashable {
         case stdout, stderr
     }
 
@@ -26,22 +27,7 @@ package struct LogRecord: Sendable, Hashable {
 
     /// - Parameter time: A timestamp formatted by ``LogTime``.
     package static func header(_ time: [UInt8], _ stream: Stream, isEnd: Bool) -> [UInt8] {
-        time + Array(" \(stream.rawValue) \(isEnd ? "F" : "P") ".utf8)
-    }
-
-    /// Decodes a log line without its newline. A line in any other format is treated as plain text, because a
-    /// node without `stellar-log` writes logs without timestamps.
-    package init(line: ArraySlice<UInt8>) {
-        let header = Array(line.prefix(Self.headerLength))
-        guard header.count == Self.headerLength, let time = LogTime.parse(header[..<LogTime.length]),
-            let stream = Stream(rawValue: String(decoding: header[(LogTime.length + 1)...].prefix(6), as: UTF8.self)),
-            [UInt8(ascii: "F"), UInt8(ascii: "P")].contains(header[Self.headerLength - 2])
-        else {
-            self.init(time: 0, stream: .stdout, text: Array(line))
-            return
-        }
-        let isEnd = header[Self.headerLength - 2] == UInt8(ascii: "F")
-        self.init(time: time, stream: stream, isEnd: isEnd, text: Array(line.dropFirst(Self.headerLength)))
+        time + Array(" \(stream == .stdout ? "stdout" : "stderr") \(isEnd ? "F" : "P") ".utf8)
     }
 }
 
@@ -60,14 +46,14 @@ package enum LogTime {
         let clock = seconds % day
         var bytes: [UInt8] = []
         bytes.reserveCapacity(length)
-        func add(_ number: Int64, _ digits: Int, _ end: Character) {
+        func add(_ number: Int64, _ digits: Int, _ end: Unicode.Scalar) {
             var (rest, text) = (number, [UInt8](repeating: 0, count: digits))
             for index in text.indices.reversed() {
                 text[index] = UInt8(ascii: "0") + UInt8(rest % 10)
                 rest /= 10
             }
             bytes += text
-            bytes.append(end.asciiValue ?? 0)
+            bytes.append(UInt8(ascii: end))
         }
         add(year, 4, "-")
         add(month, 2, "-")
@@ -80,28 +66,31 @@ package enum LogTime {
     }
 
     /// - Returns: Nanoseconds since 1970, or nil if the timestamp is invalid.
-    package static func parse(_ bytes: ArraySlice<UInt8>) -> Int64? {
-        guard bytes.count == length, bytes.last == UInt8(ascii: "Z") else { return nil }
-        var numbers: [Int64] = []
-        var start = bytes.startIndex
-        for (digits, end) in [(4, "-"), (2, "-"), (2, "T"), (2, ":"), (2, ":"), (2, "."), (9, "Z")]
-            as [(Int, Character)]
-        {
-            var number: Int64 = 0
-            for byte in bytes[start..<start + digits] {
-                guard (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) else { return nil }
-                number = number * 10 + Int64(byte - UInt8(ascii: "0"))
+    package static func parse(_ bytes: UnsafeRawBufferPointer) -> Int64? {
+        guard bytes.count == length else { return nil }
+        @inline(__always)
+        func number(at start: Int, digits: Int, before end: Unicode.Scalar) -> Int64? {
+            var value: Int64 = 0
+            var index: Int = start
+            while index < start + digits {
+                let digit: UInt8 = bytes[index] &- UInt8(ascii: "0")
+                guard digit <= 9 else { return nil }
+                value = value &* 10 &+ Int64(digit)
+                index += 1
             }
-            guard bytes[start + digits] == end.asciiValue else { return nil }
-            numbers.append(number)
-            start += digits + 1
+            return bytes[index] == UInt8(ascii: end) ? value : nil
         }
         // After the year 2261, the nanoseconds overflow Int64.
-        guard (1970...2261).contains(numbers[0]), (1...12).contains(numbers[1]), (1...31).contains(numbers[2]) else {
-            return nil
-        }
-        let clock = numbers[3] * 3600 + numbers[4] * 60 + numbers[5]
-        return (days(numbers[0], numbers[1], numbers[2]) * day + clock) * second + numbers[6]
+        guard let year = number(at: 0, digits: 4, before: "-"), year >= 1970, year <= 2261,
+            let month = number(at: 5, digits: 2, before: "-"), month >= 1, month <= 12,
+            let date = number(at: 8, digits: 2, before: "T"), date >= 1, date <= 31,
+            let hours = number(at: 11, digits: 2, before: ":"),
+            let minutes = number(at: 14, digits: 2, before: ":"),
+            let seconds = number(at: 17, digits: 2, before: "."),
+            let fraction = number(at: 20, digits: 9, before: "Z")
+        else { return nil }
+        let clock: Int64 = hours * 3600 + minutes * 60 + seconds
+        return (days(year, month, date) * day + clock) * second + fraction
     }
 
     /// Converts days since 1 January 1970 to a Gregorian date. It counts years from March, which puts the leap day

@@ -1,4 +1,8 @@
+#if hasFeature(Embedded)
+import CStellarLibc
+#else
 import Glibc
+#endif
 
 /// Splits one output stream of a container, which arrives in chunks of any size, into log records.
 package struct LogSplitter: Sendable {

@@ -1,4 +1,8 @@
+#if hasFeature(Embedded)
+import CStellarLibc
+#else
 import Glibc
+#endif
 
 /// The start times of the processes that wrote a log. They are kept one per line in a separate file, `log.starts`, so
 /// that the log itself stays in the standard format.
@@ -32,11 +36,8 @@ package enum LogStarts {
 
     /// Returns the start times in order, in nanoseconds since 1970.
     package static func read(of log: String) -> [Int64] {
-        let descriptor = open(path(log), O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        var (bytes, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 64 << 10))
-        while case let count = Glibc.read(descriptor, &buffer, buffer.count), count > 0 { bytes += buffer[..<count] }
-        return bytes.split(separator: UInt8(ascii: "\n")).compactMap { Int64(String(decoding: $0, as: UTF8.self)) }
+        contents(ofFile: path(log)).split(separator: UInt8(ascii: "\n")).compactMap {
+            Int64(String(decoding: $0, as: UTF8.self))
+        }
     }
 }

@@ -78,9 +78,12 @@ struct StoreContents: Sendable {
 
     /// Returns a bucket's live entries, sorted by key.
     func entries(_ bucket: String, prefix: String) -> [StoreEntry] {
-        (living[ExactText(bucket)]?.values ?? [])
-            .filter { $0.key.key.utf8.starts(with: prefix.utf8) }
-            .sorted { $0.key < $1.key }
+        let found: [StoreEntry] = (living[ExactText(bucket)]?.values ?? []).filter {
+            $0.key.key.utf8.starts(with: prefix.utf8)
+        }
+        // Sorting the entries themselves would copy each many times.
+        let keys: [ExactText] = found.map { ExactText($0.key.key) }
+        return found.indices.sorted { keys[$0] < keys[$1] }.map { found[$0] }
     }
 
     /// The names of the buckets that have live entries.

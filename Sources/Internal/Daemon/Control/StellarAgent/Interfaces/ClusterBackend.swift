@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 
 /// The agent's view of the rest of the cluster, apart from the store.

@@ -1,5 +1,5 @@
 package import StellarCore
-package import StellarState
+package import StellarPlanning
 
 /// Manages each container's directory on the host. All methods are idempotent.
 package protocol FilesBackend: Sendable {

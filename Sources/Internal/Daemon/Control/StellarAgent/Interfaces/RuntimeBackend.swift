@@ -1,5 +1,5 @@
 package import StellarCore
-package import StellarState
+package import StellarPlanning
 
 /// The containerd operations that the agent uses. The daemon implements it in `ContainerdBackend`.
 ///

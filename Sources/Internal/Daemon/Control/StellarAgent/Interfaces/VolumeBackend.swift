@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 
 /// Disk operations on this node's volumes. ``VolumeKeeper`` makes the decisions, and calls these methods to carry them out.
@@ -68,6 +69,12 @@ package protocol VolumeBackend: Sendable {
         _ body: (any CaptureBackend) async throws -> Result
     ) async throws -> Result
 
+    /// Looks for data on `node` that is known to equal the volume as it was when this call began. After the first pass of the
+    /// transfer `token` that is the staged data, and before it the node's copy. It needs the transfer's capture.
+    ///
+    /// - Returns: nil if there is any doubt.
+    func findEqualData(of volume: VolumeID, on node: NodeView, token: String) async throws -> EqualData?
+
     /// Copies a volume to the staging directory that `node` keeps for the transfer `token`. Only differences are sent.
     ///
     /// - Parameters:
@@ -82,6 +89,19 @@ package protocol VolumeBackend: Sendable {
         isFinal: Bool,
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws -> UInt64
+}
+
+/// Data on another node that equals a volume.
+package struct EqualData: Sendable, Hashable {
+    /// The token of the transfer that wrote it.
+    package var snapshot: String
+    /// The disk space that the volume uses, in bytes.
+    package var size: UInt64
+
+    package init(snapshot: String, size: UInt64) {
+        self.snapshot = snapshot
+        self.size = size
+    }
 }
 
 /// A local copy of the files that have changed in a group of volumes since a first pass began to read them.

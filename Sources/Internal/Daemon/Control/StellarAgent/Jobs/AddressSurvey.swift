@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 

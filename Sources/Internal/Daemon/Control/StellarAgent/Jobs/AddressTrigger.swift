@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Decides when a job with the schedule `@addresses` runs.
 struct AddressTrigger {

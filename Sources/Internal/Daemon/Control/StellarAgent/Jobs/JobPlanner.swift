@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Decides which runs of one app this node starts. It is a pure function of what the node knows.

@@ -1,6 +1,7 @@
 import Logging
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 import StellarStore
 import StellarSystem
 

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem

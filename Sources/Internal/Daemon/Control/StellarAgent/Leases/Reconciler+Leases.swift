@@ -1,5 +1,6 @@
 import Logging
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 package import StellarSystem
 
@@ -73,6 +74,6 @@ extension Reconciler {
 extension AppCache {
     /// The replica's service if it has `"availability": "once"`; otherwise nil.
     package func serviceThatRunsOnce(_ id: ContainerID) -> Service? {
-        apps[id.app]?.placed.service(of: id).flatMap { $0.runsOnce ? $0 : nil }
+        apps[id.app]?.replica(id).flatMap { $0.declared.runsOnce ? $0.service : nil }
     }
 }

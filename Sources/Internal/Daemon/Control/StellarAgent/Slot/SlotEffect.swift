@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 
 /// An action that a ``SlotMachine`` asks the reconciler to take. Effects are executed in order.

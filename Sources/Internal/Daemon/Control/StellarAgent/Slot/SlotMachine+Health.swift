@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 import StellarSystem
 
 /// The state of a replica's health check that survives restarts of the replica and of the daemon.

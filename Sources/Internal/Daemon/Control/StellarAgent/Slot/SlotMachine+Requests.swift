@@ -1,5 +1,5 @@
 import StellarCore
-package import StellarState
+package import StellarPlanning
 
 /// The events that drive the state machine: user requests, resyncs, timers and process exits.
 extension SlotMachine {
@@ -101,7 +101,7 @@ extension SlotMachine {
             }
         }
         if rest == .ended { return [] }
-        if journal == nil, rest == .waiting, let container {
+        if journal == nil, rest == .waiting, !wasStopped, let container {
             status.endedPID = container.task?.pid ?? 0
             if let past, tracker == nil {
                 (status.restarts, status.restartsInARow) = (past.restarts, past.restartsInARow)
@@ -161,7 +161,8 @@ extension SlotMachine {
     ) -> Bool {
         guard let task = container.task else {
             guard slot.service.restart.condition == .never else { return false }
-            show(.stopped, "exited with an unknown status", isOver: true)
+            let reason: String = "its node went down before it had finished; to run it again: \(Remedy("restart", id))"
+            show(.failed, reason, isOver: true)
             state = .idle(.ended)
             return true
         }

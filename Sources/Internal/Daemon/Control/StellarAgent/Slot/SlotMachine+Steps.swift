@@ -1,5 +1,6 @@
 import StellarCore
 import StellarInvariants
+package import StellarPlanning
 package import StellarState
 import StellarSystem
 

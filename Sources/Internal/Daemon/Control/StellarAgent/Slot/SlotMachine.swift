@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarSystem
 
@@ -40,6 +41,8 @@ package struct SlotMachine: Sendable {
     var withdrawn: Replica?
     /// The command that gave the replica its current container spec.
     var introducedBy: AppVersion.Write?
+    /// Whether `stop` has kept a container for the replica, whose process has therefore not ended by itself.
+    var wasStopped: Bool = false
     private var lastTimer: Int
 
     /// - Parameter generation: Must differ for each state machine of the same replica, so that their timer ids do not
@@ -52,9 +55,10 @@ package struct SlotMachine: Sendable {
     /// Whether the replica is believed to have a running process.
     var hasProcess: Bool { status.pid > 0 }
 
-    /// Whether the replica is still waiting for its first start attempt with the current spec, and has no journal entry.
+    /// Whether the replica is still waiting for its first start attempt with the current spec, and has no journal entry
+    /// and no stopped container.
     package var isNew: Bool {
-        if case .idle(.waiting) = state { journal == nil } else { false }
+        if case .idle(.waiting) = state { journal == nil && !wasStopped } else { false }
     }
 
     package enum State: Sendable {
@@ -202,6 +206,9 @@ extension SlotTime {
 extension SlotMachine {
     var isIdle: Bool { if case .idle = state { true } else { false } }
 
+    /// Whether an operation is in progress, or the replica is waiting for its first one.
+    var isChanging: Bool { if case .idle(let rest) = state { rest == .waiting } else { true } }
+
     /// Whether the replica is no longer assigned to this node, or a removal waits for its current activity.
     var isLeaving: Bool {
         if case .busy(let activity) = state, activity.next.isRemoval { true } else { desired == nil }
@@ -209,6 +216,12 @@ extension SlotMachine {
 
     /// Whether the process has exited permanently.
     var isAtRest: Bool { if case .idle(.ended) = state { true } else { false } }
+
+    /// The spec with which a replica that has volumes has exited with status 0; nil if it has not, or will run again.
+    var completionOnVolumes: SpecificationHash? {
+        guard isAtRest, status.state == .stopped, desired?.slot.service.volumes.isEmpty == false else { return nil }
+        return desired?.specification
+    }
 
     /// Whether the next resync should supply the exit status of a stopped process, because the state machine has not handled
     /// that exit yet.
@@ -251,6 +264,7 @@ extension SlotMachine {
             return []
         case (.some(let old), nil):
             former = old.slot.service
+            wasStopped = false
             endChecks()
             return endPull
         case (.some(let old), .some(let new)):

@@ -1,5 +1,6 @@
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 package import StellarSystem
 
 /// The idempotent host operations that start and remove one replica.
@@ -114,13 +115,18 @@ package struct SlotRunner: Sendable {
         permit: Permit
     ) async throws -> Running {
         report(.creating, nil)
+        let (connected, pid) = try await renewTask(slot, address)
+        return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
+    }
+
+    /// Like ``makeTask(_:_:)``, for a container that exists.
+    func renewTask(_ slot: Slot, _ address: IPv4Address?) async throws -> (address: IPv4Address?, pid: UInt32) {
         let paths = try await files.prepare(slot, address: address)
         try await sandbox.prepareSandbox(for: slot)
-        let (connected, pid) = try await queue.withLock(.create) {
+        return try await queue.withLock(.create) {
             try await network.makeNamespace(slot.id)
             return try await attachAndCreateTask(slot, files: paths)
         }
-        return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
     }
 
     /// Deletes a stopped container's network namespace, which also releases its address.

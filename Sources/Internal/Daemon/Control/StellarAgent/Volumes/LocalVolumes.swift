@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// One app's volumes on this node, and the claims that say which node has each volume's primary (the only copy that replicas
 /// may use). This type decides the role of the local data: primary, copy or diverged.

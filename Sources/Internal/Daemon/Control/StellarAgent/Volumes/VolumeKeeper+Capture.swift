@@ -1,5 +1,6 @@
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 
 /// The host paths in a capture.
 package struct CapturedHostPaths: Sendable {

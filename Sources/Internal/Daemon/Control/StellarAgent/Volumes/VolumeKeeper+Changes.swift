@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarSystem
 
@@ -12,6 +13,7 @@ extension VolumeKeeper {
             switch action {
             case .prepare(let transfer): return try await prepare(transfer, &local)
             case .commit(let transfer): return try await commit(transfer, &local)
+            case .renew(let transfer): return try await renew(transfer, &local)
             case .discard(let token): return await discard(token)
             case .accept, .confirm: return try await confirm(volumes, local, by: requester)
             case .inspect: return try await inspect(volumes, &local)
@@ -41,16 +43,19 @@ extension VolumeKeeper {
         case .reset:
             try await checkTrashKeeps(volume, local)
             try await install(.empty, as: blank.withoutPast, &local)
-        case .undelete(let id):
-            guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
+        case .undelete(let id, let others):
+            let ids: [String] = [id] + (others ?? [])
+            guard
+                let item = try await disk.trashed().first(where: { $0.status.volume == volume && ids.contains($0.id) })
+            else {
                 throw StellarError(
                     .notFound,
-                    "item \(id) not found in the trash on \(node) (see: \(Remedy("volumes", "list", "--trash", volume.app)))"
+                    "the data of \(volume) was not found in the trash on \(node) (see: \(Remedy("volumes", "list", "--trash", volume.app)))"
                 )
             }
             try item.status.checkAccess(by: requester)
             try await checkTrashKeeps(volume, local)
-            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
+            try await install(.trash(item: item.id), as: item.status.asPrimary(blank.claim), &local)
         case .delete(let isPermanent):
             if !isPermanent { try await checkTrashKeeps(volume, local) }
             try await delete(volume, &local)
@@ -62,8 +67,8 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .discard, .accept, .inspect, .findWrites,
-            .record, .add:
+        case .promote, .purge, .confirm, .copy, .move, .prepare, .commit, .renew, .discard, .accept, .inspect,
+            .findWrites, .record, .add:
             break
         }
     }
@@ -349,6 +354,22 @@ extension VolumeKeeper {
             let displaced: DisplacedData = local.statuses[copy.volume] == nil ? .none : .delete
             try await disk.install(.staged(token: transfer.token), as: copy, displaced: displaced)
             local.update(copy)
+            incoming[copy.volume] = nil
+        }
+    }
+
+    private func renew(_ transfer: VolumeTransfer, _ local: inout LocalVolumes) async throws {
+        for copy in transfer.copies {
+            try checkIncoming(copy.volume, token: transfer.token)
+            try local.checkReplaceable(by: copy)
+            guard let own = local.statuses[copy.volume], own.role == .copy, own.snapshot != nil,
+                own.snapshot == copy.snapshot
+            else {
+                throw StellarError(.aborted, "the copy of volume \(copy.volume) on \(node) has changed; try again")
+            }
+        }
+        for copy in transfer.copies {
+            try await write(copy, &local)
             incoming[copy.volume] = nil
         }
     }

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarSystem
 
@@ -77,6 +78,19 @@ extension VolumeKeeper {
             "volume \(volume) kept its own version of \(quoted(skipped[0]))\(others)",
             fields: ["volume": "\(volume)"]
         )
+    }
+
+    /// Merges the seeds of a replica that is not deployed. A volume that the deployed app mounts keeps its files.
+    package func mergeUndeployedSeeds(of slot: Slot) async throws {
+        try await changing(slot.id.app) { local in
+            let desired: DesiredApp? = cache.current.apps[slot.id.app]
+            guard desired?.restore == nil else { return }
+            let specs: [App] = desired?.specs ?? []
+            for id in slot.service.volumeIDs(of: slot.id)
+            where specs.allSatisfy({ $0.services(using: id).isEmpty }) && local.primary(id) != nil {
+                if let seed = slot.service.seed(in: id) { _ = try await disk.apply(seed: seed, to: id, .deploy) }
+            }
+        }
     }
 
     /// The background work for an app's seeded volumes.

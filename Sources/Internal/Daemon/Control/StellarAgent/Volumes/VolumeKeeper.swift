@@ -1,8 +1,10 @@
 package import Logging
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 package import StellarSystem
+import Synchronization
 
 /// Keeps the volumes on this node's disk in line with the cluster's claims, and decides whether a container may use them.
 ///
@@ -34,6 +36,8 @@ package actor VolumeKeeper {
     var confirmed: Set<String> = []
     /// When the daemon started, and with it the wait for that sync.
     let startTime: ContinuousClock.Instant
+    /// The spec of each replica here that has completed, for the ``StepLog`` of its volumes.
+    private nonisolated let completed: Mutex<[ContainerID: SpecificationHash]> = Mutex([:])
     /// By the id of the trash item.
     private var trashTimer = ExpiryTimer<String>(lifetime: TrashedVolume.retention)
     /// What the background check last saw of each app, and when it next checks all apps. Until then, it skips unchanged ones.
@@ -45,6 +49,7 @@ package actor VolumeKeeper {
         var catalog: VolumeCatalog
         var published: [StoreEntry]?
         var onDisk: Set<VolumeStatus>
+        var completed: [ContainerID: SpecificationHash]
         var hasSynced: Bool
 
         /// The release that is being rolled out, once the store has synced.
@@ -89,6 +94,16 @@ package actor VolumeKeeper {
 
     // MARK: Containers
 
+    /// Notes that a replica with volumes has completed, or with nil, that it has not.
+    nonisolated func setCompletion(of replica: ContainerID, to specification: SpecificationHash?) {
+        let earlier: SpecificationHash? = completed.withLock { exchange(&$0[replica], with: specification) }
+        if specification != nil, specification != earlier { controller.wake() }
+    }
+
+    func completedReplicas(of app: String) -> [ContainerID: SpecificationHash] {
+        completed.withLock { $0.filter { $0.key.app == app } }
+    }
+
     /// Runs `body`, which starts a container, only if this node has the primary of every volume in `volumes`. Creates new
     /// volumes first. The volumes' statuses cannot change while `body` runs.
     ///
@@ -122,7 +137,10 @@ package actor VolumeKeeper {
                     try await write(status, &local)
                 }
                 try await applySeed(to: volume, local, starting: service)
-                if let service { try await recordUpgrade(by: service, in: status, &local) }
+                if let service {
+                    try await recordUpgrade(by: service, in: status, &local)
+                    try await forgetCompletion(of: service, in: volume, &local)
+                }
             }
             let result: Result = try await body()
             if let service { await recordSeeds(of: service, in: volumes, &local) }
@@ -238,7 +256,7 @@ package actor VolumeKeeper {
     /// the current flag must stay: the app is gone, was not deployed by an admin, or does not use the volume.
     private func needsAdmin(_ volume: VolumeID) -> Bool? {
         guard let desired = cache.current.apps[volume.app], !desired.isRestricted else { return nil }
-        let services = desired.release.specs.flatMap { $0.services(using: volume) }
+        let services: [Service] = desired.release.services(using: volume)
         return services.isEmpty ? nil : services.contains(where: policy.needsAdmin(containerOf:))
     }
 
@@ -306,6 +324,7 @@ package actor VolumeKeeper {
                 catalog: cache.volumeCatalog(of: app),
                 published: published[app],
                 onDisk: Set(onDisk[app] ?? []),
+                completed: completedReplicas(of: app),
                 hasSynced: store.hasSynced
             )
             // A rollout also depends on the volumes' contents.
@@ -371,11 +390,11 @@ package actor VolumeKeeper {
         )
         // Until a restore has ended, the data that it replaced may be the only one that works.
         let isNeeded = cache.current.apps[app]?.restore.map { $0.undoBackup == nil } ?? false
-        for item in trash where item.status.volume.app == app && isSafe(item.status.volume) {
-            guard !isNeeded || item.status.awaitsDump else { continue }
-            let isLow = await disk.isLowOnSpace()
-            guard isLow || expired.contains(item.id) else { continue }
+        var isLow: Bool = trash.isEmpty ? false : await disk.isLowOnSpace()
+        for item in trash where item.status.volume.app == app && (isLow || expired.contains(item.id)) {
+            guard !isNeeded || item.status.awaitsDump, isSafe(item.status.volume) else { continue }
             try await disk.purge(item.id)
+            isLow = await disk.isLowOnSpace()
             let reason = expired.contains(item.id) ? "it had expired" : "the disk is nearly full"
             events.add(
                 .volumePurged,

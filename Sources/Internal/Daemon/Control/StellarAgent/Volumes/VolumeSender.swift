@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -7,6 +8,8 @@ import StellarSystem
 ///
 ///     copy:  first pass ─▶ freeze the writers ─▶ capture locally ─▶ thaw ─▶ final pass ─▶ commit
 ///     move:  first pass ─▶ stop the writers ─▶ final pass ─▶ commit ─▶ hand over ─▶ the target accepts
+///
+/// A copy stops early if the target's data equals the volumes, either before the first pass or after it.
 ///
 /// This node remains the primary until it records the handover on its disk. If anything fails before that, including a daemon
 /// crash, the replicas start here again. After the handover, the replicas can start only on the target. No third node takes
@@ -26,12 +29,18 @@ struct VolumeSender: Sendable {
     /// - Returns: The store entries with the target node's volume statuses.
     func copy() async throws -> [StoreEntry] {
         try await staging { transfer in
-            let finished = try await keeper.disk.withCapture(of: volumes, token: transfer.token) { capture in
+            let (finished, isStaged): (VolumeTransfer, Bool) = try await keeper.disk.withCapture(
+                of: volumes,
+                token: transfer.token
+            ) { capture in
+                if let unchanged = try await finishedIfEqual(transfer) { return (unchanged, false) }
                 _ = try await pass(transfer, isFinal: false)
+                if let exact = try await finishedIfEqual(transfer) { return (exact, true) }
                 let time = reconciler.clock.unixSeconds
                 try await keeper.complete(capture, of: transfer.copies)
-                return transfer.finished(at: time, sizes: try await pass(transfer, isFinal: true))
+                return (transfer.finished(at: time, sizes: try await pass(transfer, isFinal: true)), true)
             }
+            guard isStaged else { return try await call(.renew(keeper.saveSequenceNumbers(of: finished))) }
             return try await commit(finished)
         }
     }
@@ -117,6 +126,21 @@ struct VolumeSender: Sendable {
             sizes.append(size)
         }
         return sizes
+    }
+
+    /// Returns the finished transfer if the target has data that equals all of the volumes, at one instant.
+    private func finishedIfEqual(_ transfer: VolumeTransfer) async throws -> VolumeTransfer? {
+        let time: Int64 = reconciler.clock.unixSeconds
+        var equal: VolumeTransfer = transfer
+        var sizes: [UInt64] = []
+        for (index, volume) in volumes.enumerated() {
+            guard let data = try await keeper.disk.findEqualData(of: volume, on: target, token: transfer.token)
+            else { return nil }
+            equal.copies[index].snapshot = data.snapshot
+            sizes.append(data.size)
+        }
+        for (volume, size) in zip(volumes, sizes) { progress(VolumeProgress(.copied, volume: volume, bytes: size)) }
+        return equal.finished(at: time, sizes: sizes)
     }
 
     private func commit(_ transfer: VolumeTransfer) async throws -> [StoreEntry] {

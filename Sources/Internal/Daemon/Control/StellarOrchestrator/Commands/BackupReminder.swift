@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Tells the user once that an app's volumes have no backups.
@@ -10,20 +11,18 @@ struct BackupReminder {
     /// The request's provenance, which records the advice for as long as it applies.
     private(set) var provenance: Provenance?
     private var isDue: Bool = false
-    private let app: String
 
     init(for request: ChangeRequest, from previous: DesiredApp?, to desired: DesiredApp, in store: any StoreBackend) {
         provenance = request.provenance
-        app = desired.name
         guard request.command.isDeploy, let count = provenance?.advice.count, count < Provenance.maximumCount,
             store.lacksBackups, desired.app.hasVolumesToBackUp
         else { return }
         provenance?.advice.append(Self.hash)
-        let last: Revision? = previous.flatMap(AppHistory(of: app, in: store).current)
+        let last: Revision? = previous.flatMap(AppHistory(of: desired.name, in: store).current)
         isDue = last?.provenance?.advice.contains(Self.hash) != true
     }
 
-    func report(to progress: ProgressHandler) {
-        if isDue { progress(SlotProgress(.note(BackupStatus.absenceWarning), app: app)) }
+    func report(to progress: CommandProgressHandler) {
+        if isDue { progress(.note(BackupStatus.absenceWarning)) }
     }
 }

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 
 /// A command, with its options.

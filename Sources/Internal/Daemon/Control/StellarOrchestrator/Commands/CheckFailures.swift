@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Collects the failures of independent checks, so that the user learns of all of them at once.
 struct CheckFailures {
@@ -9,7 +9,12 @@ struct CheckFailures {
 
     var isEmpty: Bool { errors.isEmpty }
 
-    mutating func add(_ code: StellarError.Code, _ message: String) { errors.append(AppError(code, message)) }
+    /// - Parameter listener: The daemon's own listener that has the port which the problem is about.
+    mutating func add(_ code: StellarError.Code, _ message: String, listener: ClusterListener? = nil) {
+        var error: AppError = AppError(code, message)
+        if let listener { error.listeners = [listener] }
+        errors.append(error)
+    }
 
     mutating func collect(_ check: () async throws -> Void) async {
         do { try await check() } catch { errors.append(error) }
@@ -21,6 +26,8 @@ struct CheckFailures {
         guard errors.count > 1 else { throw first }
         var seen: Set<String> = []
         let problems = errors.flatMap { AppError(of: $0).problems }.filter { seen.insert($0).inserted }
-        throw AppError(of: StellarError(AppError(of: first).code, problems: problems))
+        var combined: StellarError = StellarError(AppError(of: first).code, problems: problems)
+        combined.listeners = Set(errors.flatMap { AppError(of: $0).listeners })
+        throw AppError(combined)
     }
 }

@@ -1,8 +1,10 @@
 import StellarCore
+import StellarPlanning
 import StellarState
+import StellarSystem
 import Synchronization
 
-/// The commands that hold or wait for an app's lock on this node, in order of arrival. A command can cancel earlier ones.
+/// The commands that users are waiting for on this node, in order of arrival. A command can cancel earlier ones.
 final class CommandQueue: Sendable {
     /// Identifies a command in the queue.
     struct Ticket: Hashable {
@@ -14,6 +16,8 @@ final class CommandQueue: Sendable {
         case waiting, running
         /// The command has run long enough to be stored as a ``PendingCommand``.
         case slow
+        /// The command's turn is over, but it may be driving its rollout.
+        case following
     }
 
     struct Entry {
@@ -43,16 +47,19 @@ final class CommandQueue: Sendable {
         }
     }
 
-    /// The earlier commands for the same app that have not been cancelled.
+    func hasCommand(for app: String) -> Bool { entries.withLock { $0[app] != nil } }
+
+    /// The earlier commands for the same app that hold or wait for its lock, and have not been cancelled.
     func commands(before ticket: Ticket) -> [Entry] {
-        entries.withLock { $0[ticket.app] ?? [] }.prefix { $0.ticket != ticket }.filter { $0.cancellationReason == nil }
+        entries.withLock { $0[ticket.app] ?? [] }.prefix { $0.ticket != ticket }
+            .filter { $0.stage != .following && $0.cancellationReason == nil }
     }
 
     /// Keeps a waiting command from running, or ends the ``slowSteps`` of a running one. A command that is past those finishes.
     func cancel(_ ticket: Ticket, because reason: String) {
         withEntry(ticket) { entry in
             entry.cancellationReason = reason
-            if entry.stage != .waiting { slowSteps.end(ticket.app, as: reason) }
+            if entry.stage == .running || entry.stage == .slow { slowSteps.end(ticket.app, as: reason) }
         }
     }
 
@@ -61,13 +68,18 @@ final class CommandQueue: Sendable {
         if let reason = entry?.cancellationReason { throw AppError(.aborted, reason) }
     }
 
+    /// Marks the start of a command's ``slowSteps``. Throws if the command was cancelled.
+    func begin(_ ticket: Ticket) throws {
+        withEntry(ticket) { $0.stage = .running }
+        try checkNotCancelled(ticket)
+    }
+
     func markSlow(_ ticket: Ticket) { withEntry(ticket) { $0.stage = .slow } }
 
-    /// Runs a command unless it was cancelled, and then removes it. The caller must hold the app's lock.
+    /// Runs a command's turn, unless it was cancelled. The caller must hold the app's lock.
     func run<Result: Sendable>(_ ticket: Ticket, _ body: () async throws -> Result) async throws -> Result {
         try await slowSteps.during(ticket.app) {
-            defer { remove(ticket) }
-            withEntry(ticket) { $0.stage = .running }
+            defer { withEntry(ticket) { $0.stage = .following } }
             try checkNotCancelled(ticket)
             return try await body()
         }

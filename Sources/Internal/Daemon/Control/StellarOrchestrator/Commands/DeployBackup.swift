@@ -1,16 +1,27 @@
 import Logging
 package import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 import Synchronization
 
-extension OrchestratorContext {
+/// Makes the backups before deploys. `BackupsBeforeDeploys`, in `StellarBackup`, implements this.
+package protocol AppBackups: Sendable {
+    /// Backs up an app, and returns the backup's id.
+    ///
+    /// - Parameters:
+    ///   - volumes: the only volumes to save; nil for the whole app.
+    ///   - note: tells the user about a delay.
+    func backUp(_ app: String, only volumes: [VolumeID]?, note: (String) -> Void) async throws -> String
+}
+
+extension AppSnapshot {
     /// The rule for the backup before a deploy; nil if the deploy makes no backup in any case.
     ///
     /// - Parameter choice: true for `--backup`, and false for `--no-backup`.
-    func backupRule(for app: String, choice: Bool?, by requester: Requester) throws -> DeployBackup.Rule? {
+    func backupRule(choice: Bool?, by requester: Requester) throws -> DeployBackup.Rule? {
         guard choice != false else { return nil }
-        guard let settings = store.backupSettings else {
+        guard let settings = backupSettings else {
             guard choice == true else { return nil }
             throw AppError(
                 .failedPrecondition,
@@ -27,11 +38,13 @@ extension OrchestratorContext {
         guard choice == true || !settings.isOff && !settings.isRehearsal else { return nil }
         return DeployBackup.Rule(
             isRequested: choice == true,
-            volumes: cache.volumeCatalog(of: app).claims.filter(\.hasData).map(\.volume),
-            removedImages: store.get(app, from: Tables.imageUpdates)?.removed.map { Set($0.values) }
+            volumes: catalog.claims.filter(\.hasData).map(\.volume),
+            removedImages: removedImages
         )
     }
+}
 
+extension OrchestratorContext {
     /// Makes the backup before a deploy, and returns its id.
     ///
     /// - Parameter running: the app before the deploy; nil if only its volumes exist.
@@ -41,14 +54,16 @@ extension OrchestratorContext {
         of app: String,
         running: DesiredApp?,
         for requester: Requester,
-        _ progress: ProgressHandler
+        _ progress: CommandProgressHandler
     ) async throws -> String {
-        func note(_ text: String) { progress(SlotProgress(.note(text), app: app)) }
+        func note(_ text: String) { progress(.note(text)) }
         let subject: String = backup.volumes?.map(\.description).joined(separator: ", ") ?? app
         note("Backing up \(subject) first, \(backup.reason).")
         do {
-            guard let backUp = appBackup.withLock({ $0 }) else { throw AppError(.unavailable, "the node is starting") }
-            let id: String = try await backUp((app, backup.volumes), note)
+            guard let backups = self.backups.withLock({ $0 }) else {
+                throw AppError(.unavailable, "the node is starting")
+            }
+            let id: String = try await backups.backUp(app, only: backup.volumes, note: note)
             let advice: String? = running.map {
                 $0.app.backsUpAllData
                     ? " To undo this deploy with its data: \(Remedy("rollback", app, "--with-data"))"
@@ -66,14 +81,8 @@ extension OrchestratorContext {
         }
     }
 
-    /// Backs up an app, or only some of its volumes, and returns the backup's id. `note` tells the user about a delay.
-    package typealias AppBackup =
-        @Sendable (_ scope: (app: String, volumes: [VolumeID]?), _ note: (String) -> Void) async throws -> String
-
-    /// Sets the function that backs up an app. The backup module depends on this one.
-    package func backUpApps(with body: @escaping AppBackup) {
-        appBackup.withLock { $0 = body }
-    }
+    /// Connects the backup module, which is created after the orchestrator because it uses it.
+    package func connect(_ backups: any AppBackups) { self.backups.withLock { $0 = backups } }
 }
 
 extension DeployBackup {
@@ -81,13 +90,11 @@ extension DeployBackup {
     ///
     /// - Parameter problem: the message of the error from `OrchestratorContext.make`.
     /// - Returns: the reason why the deploy ends; nil if it goes on, in which case the user has been warned.
-    func ending(of app: String, after problem: String, _ progress: ProgressHandler) -> String? {
+    func ending(of app: String, after problem: String, _ progress: CommandProgressHandler) -> String? {
         guard !isRequired else {
             return "\(app) was not changed, because \(problem). To deploy without one, add --no-backup"
         }
-        progress(
-            SlotProgress(.warning("\(app) is deployed without a way back to its data, because \(problem)"), app: app)
-        )
+        progress(.warning("\(app) is deployed without a way back to its data, because \(problem)"))
         return nil
     }
 }

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 import StellarState
 
 extension Orchestrator {

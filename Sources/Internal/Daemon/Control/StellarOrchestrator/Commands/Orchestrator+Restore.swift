@@ -1,5 +1,7 @@
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
+import StellarSystem
 
 extension Orchestrator {
     /// The nodes that respond, with their volumes of an app.
@@ -16,7 +18,7 @@ extension Orchestrator {
 
     /// Checks an app's host names and ports against the other apps and the nodes.
     package func checkRestore(of desired: DesiredApp) async throws {
-        try await CommandChecks(context: context).checkConflicts(of: desired.app)
+        try await CommandChecks(context: context).checkConflicts(of: desired.app, beside: context.cache.current)
         try await context.scheduler.checkPorts(of: desired, since: context.cache.current.apps[desired.app.name])
     }
 

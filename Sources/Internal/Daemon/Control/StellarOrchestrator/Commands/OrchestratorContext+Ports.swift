@@ -1,5 +1,6 @@
 import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 
 extension OrchestratorContext {
     /// Describes the ports that a move of an app or its data makes public, and those that close in the group that it leaves.
@@ -35,17 +36,6 @@ extension OrchestratorContext {
                 + "\(names.joined(separator: ", ")) drops it, because published ports bypass those rules. "
                 + "Remove the port, bind it to 127.0.0.1, or allow it in the firewall"
             return PortChange(service: entry.service, subject: .port(entry.port), nodes: names, message: message)
-        }
-    }
-
-    /// Tells the user which ports a command makes public or closes.
-    func announcePorts(from old: DesiredApp?, to new: DesiredApp?, _ progress: ProgressHandler) async {
-        guard let new else { return }
-        let changes = await portChanges(from: old, to: new)
-        for change in changes.opened + changes.closed {
-            progress(SlotProgress(.note(change.message), app: new.app.name))
-            // The result has the URLs of host names already.
-            if !change.subject.isProxied { progress(SlotProgress(.portChange(change.message), app: new.app.name)) }
         }
     }
 }

@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 import StellarSystem
@@ -39,11 +40,8 @@ extension StoreBackend {
     }
 }
 
-/// Publishes this node's pending commands, and detects when a newer command supersedes one.
+/// Gives this node's commands their turns, and removes their ``PendingCommand`` records afterwards.
 final class PendingCommands: Sendable {
-    /// How long a command runs before it is written to the store as pending. Faster commands skip that write.
-    private static let publishDelay = Duration.milliseconds(200)
-
     let context: OrchestratorContext
     let queue = CommandQueue()
     private let controller: Controller
@@ -55,35 +53,35 @@ final class PendingCommands: Sendable {
         controller = Controller(failure: "cannot update pending commands", clock: context.clock, logger: context.logger)
     }
 
-    /// Runs `body`, which executes `command`. If no revision is written within ``publishDelay``, the command is stored as
-    /// pending until `body` ends.
-    func publishing<Result: Sendable>(
-        _ command: AppCommand,
-        ticket: CommandQueue.Ticket,
-        _ body: @escaping @Sendable () async throws -> Result
-    ) async throws -> Result {
-        let name = command.app
-        let key = NestedKey(context.node.id, name)
-        let basis = context.cache.current.versions[name]?.command
-        return try await queue.run(ticket) {
-            let result = await withTaskGroup(of: Void.self) { group in
-                group.addTask { [context, store, queue] in
-                    guard (try? await context.clock.sleep(for: Self.publishDelay)) != nil,
-                        context.cache.current.versions[name]?.command == basis
-                    else { return }
-                    queue.markSlow(ticket)
-                    _ = try? await store.write([PendingCommand.table.put(command, at: key)])
-                }
-                defer { group.cancelAll() }
-                do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
-            }
-            if store.contains(key, in: PendingCommand.table) {
-                do { try await store.write([PendingCommand.table.delete(key)], durability: .lazy) } catch {
-                    controller.wake(after: .seconds(1))
-                }
-            }
-            return try result.get()
+    /// Waits for the app's lock, fetches its latest records, and runs `body`. `body` continues even if the calling task is
+    /// cancelled.
+    ///
+    /// - Throws: ``AppError``, also if a later command has cancelled this one meanwhile.
+    func takeTurn<Value: Sendable>(
+        _ admission: Admission,
+        _ body: @escaping @Sendable (CommandTurn) async throws -> Value
+    ) async throws -> Value {
+        let turn: CommandTurn = CommandTurn(admission, context: context, queue: queue)
+        return try await context.withApp(admission.ticket.app) { [self] in
+            try await queue.run(admission.ticket) { try await run(turn, body).get() }
         }
+    }
+
+    private func run<Value: Sendable>(
+        _ turn: CommandTurn,
+        _ body: @Sendable (CommandTurn) async throws -> Value
+    ) async -> Result<Value, any Error> {
+        let result: Result<Value, any Error> = await withTaskGroup(of: Void.self) { group in
+            group.addTask { await turn.publishIfSlow() }
+            defer { group.cancelAll() }
+            do { return Result<Value, any Error>.success(try await body(turn)) } catch { return .failure(error) }
+        }
+        if store.contains(turn.key, in: PendingCommand.table) {
+            do { try await store.write([PendingCommand.table.delete(turn.key)], durability: .lazy) } catch {
+                controller.wake(after: .seconds(1))
+            }
+        }
+        return result
     }
 
     /// Deletes this node's records of commands that are not running, until cancelled. It keeps watching the store, because a
@@ -94,52 +92,6 @@ final class PendingCommands: Sendable {
                 !queue.slowSteps.isRunning($0.child)
             }
             if !keys.isEmpty { try await store.write(keys.map(PendingCommand.table.delete), durability: .lazy) }
-        }
-    }
-
-    /// Throws if the command that this node is running for an app must not write its revision any more.
-    ///
-    /// A delete supersedes every command. A deploy replaces the whole spec, so any later command but an override supersedes it. The other
-    /// commands are simply applied to the newer state.
-    ///
-    /// - Parameters:
-    ///   - start: the app's latest command when this one began.
-    ///   - peers: the nodes whose pending deploys count too.
-    func checkNotSuperseded(_ name: String, since start: AppVersion.Write?, peers: [String] = []) throws {
-        let cache = context.cache.current
-        let key = NestedKey(context.node.id, name)
-        let own = store.row(key, in: PendingCommand.table).map(PendingCommand.init)
-        // A record that is older than `start` belongs to an earlier command, which a crash interrupted.
-        let deploy = own.flatMap { $0.command.isDeploy && $0.write >= start ?? $0.write ? $0 : nil }
-        if let latest = cache.versions[name]?.command,
-            latest != start && cache.apps[name] == nil || deploy?.isObsolete(in: cache) == true
-        {
-            throw AppError.superseded(name, by: latest, in: cache)
-        }
-        if let deploy, let other = store.pendingCommands(on: peers, cache)[name], other.command.isDeploy,
-            other.write > deploy.write
-        {
-            throw AppError.superseded(name, by: other.write, summary: other.command.summary(given: nil))
-        }
-    }
-
-    /// Runs `body`, a slow step without effect on the desired state, such as an image pull. Cancels `body` and throws as
-    /// soon as a newer command for app `name` supersedes the running command.
-    ///
-    /// - Parameter start: the app's latest command when the running command began.
-    func unlessSuperseded<Result: Sendable>(
-        _ name: String,
-        since start: AppVersion.Write?,
-        _ body: @escaping @Sendable () async throws -> Result
-    ) async throws -> Result {
-        let changes = context.cache.changes()
-        return try await queue.slowSteps.run(name, isEndedAs: "superseded by a newer command for \(name)") {
-            try await race(body) {
-                for await names in changes where names.contains(name) {
-                    try self.checkNotSuperseded(name, since: start)
-                }
-                throw CancellationError()
-            }
         }
     }
 }

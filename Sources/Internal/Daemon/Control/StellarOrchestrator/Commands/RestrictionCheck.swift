@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -63,13 +64,5 @@ struct RestrictionCheck {
         let lastSeen: Int64 = now - Int64(node.lastSeen / .milliseconds(1))
         let hasLaterWrite: Bool = acknowledged.map { Int64(clamping: $0.milliseconds) >= time } ?? false
         return lastSeen >= time + (hasLaterWrite ? 0 : deliveryMilliseconds)
-    }
-}
-
-extension AppCommand {
-    /// For a rollback, a warning for each restriction that it removes. A restore lists these in its own plan.
-    func protectionsLost(from current: DesiredApp?, to next: DesiredApp?) -> [String] {
-        guard isRollback, let current, let next else { return [] }
-        return next.app.protectionsLost(since: current.app)
     }
 }

@@ -1,14 +1,19 @@
 import StellarCore
+package import StellarPlanning
 package import StellarState
 
-// Chooses the release that a rollback returns to.
-extension CommandRunner {
+/// Chooses the release that a rollback returns to.
+package struct Rollbacks: Sendable {
+    let commands: CommandRunner
+
+    private var store: any StoreBackend { commands.context.store }
+
     /// Builds the command that rolls an app back.
     ///
     /// - Parameter version: the release's number, or at least four digits of its id. If empty, see
     ///   ``AppHistory/rollbackTarget(for:)``.
-    package func rollbackCommand(for name: String, to version: String) async throws -> AppCommand {
-        guard let desired = await latest(name) else { throw AppError.notFound(name) }
+    package func command(for name: String, to version: String) async throws -> AppCommand {
+        guard let desired = await commands.latest(name) else { throw AppError.notFound(name) }
         return .rollback(try target(version, of: desired))
     }
 
@@ -17,12 +22,12 @@ extension CommandRunner {
     /// That is a rollback, which keeps the values of secrets. But if the deploy changed nothing else, they are what goes back.
     package func request(undoing deploy: String, of name: String, by requester: Requester) async throws -> ChangeRequest
     {
-        guard let desired = await latest(name) else { throw AppError.notFound(name) }
+        guard let desired = await commands.latest(name) else { throw AppError.notFound(name) }
         guard desired.release.app.site?.deploy == deploy else {
             throw AppError(.aborted, "\(name) no longer has the deploy \(quoted(deploy)) (see: \(Remedy("ls")))")
         }
         try desired.checkNotRollingBack()
-        guard let (before, after) = AppHistory(of: name, in: context.store).releases(around: deploy),
+        guard let (before, after) = AppHistory(of: name, in: store).releases(around: deploy),
             before.hasSameCode(as: desired.release)
         else { return ChangeRequest(.rollback(try target("", of: desired)), by: requester) }
         var request: ChangeRequest = ChangeRequest(.rollback(before), by: requester)
@@ -32,7 +37,7 @@ extension CommandRunner {
         // A value that was set since then stays.
         for (secret, version) in before.app.secretVersions
         where version != deployed[secret] && deployed[secret] == current[secret] {
-            guard let value = context.store.secret(secret, version: version, of: name) else {
+            guard let value = store.secret(secret, version: version, of: name) else {
                 let advice: String = "set it with: \(Remedy("secrets", "set", "\(name).\(secret)"))"
                 throw AppError(.notFound, "the earlier value of secret \(name).\(secret) is gone; \(advice)")
             }
@@ -43,9 +48,9 @@ extension CommandRunner {
 
     private func target(_ version: String, of desired: DesiredApp) throws -> Release {
         let name: String = desired.name
-        let history = AppHistory(of: name, in: context.store)
+        let history = AppHistory(of: name, in: store)
         guard version.isEmpty else {
-            return try history.release(version, replacing: desired, ids: RevisionIDs(context.store))
+            return try history.release(version, replacing: desired, ids: RevisionIDs(store))
         }
         try desired.checkNotRollingBack()
         guard let target = history.rollbackTarget(for: desired) else {

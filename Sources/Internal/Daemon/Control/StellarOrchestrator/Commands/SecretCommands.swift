@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 import StellarSystem
@@ -179,7 +180,7 @@ package struct SecretCommands: Sendable {
         case .rollback(var release):
             release.app = try pin(release.app)
             return .rollback(release)
-        case .changeSecret, .scale, .stop, .start, .delete, .restore, .changeGroup: return command
+        case .changeSecret, .scale, .stop, .down, .start, .delete, .restore, .changeGroup: return command
         }
     }
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 // These checks apply only to new specs and values, so that they never block a rollback or a restore.

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -209,10 +210,9 @@ actor Rescheduler {
     ) -> [Replica: ReschedulePlanner.ReplicaCondition] {
         let earlierDeadlines = deadlines
         deadlines = deadlines.filter { $0.key.id.app != desired.app.name }
-        let placed = desired.placed
         var conditions: [Replica: ReschedulePlanner.ReplicaCondition] = [:]
         for (id, move) in desired.moves {
-            guard let service = placed.service(of: id) else { continue }
+            guard let service = desired.replica(id)?.service else { continue }
             let specification = SpecificationHash(of: service)
             for node in [move.from, desired.assignment[id] ?? ""] {
                 let replica = Replica(id: id, node: node)

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -22,6 +23,35 @@ extension DeployEnding {
         }
     }
 
+    /// If nothing else speaks against a rollback, lets the replicas that may be migrating become ready or fail. The wait ends
+    /// when the app is no longer at `version`.
+    mutating func waitForMigrations(
+        at version: AppVersion,
+        _ context: OrchestratorContext,
+        _ progress: CommandProgressHandler
+    ) async throws {
+        let start: ContinuousClock.Instant = context.clock.now
+        guard objection == nil, migratingReplica(since: start, at: version, context) != nil else { return }
+        let message: String = "the rollback waits for this replica to finish starting, because it may be migrating data"
+        while let id = migratingReplica(since: start, at: version, context) {
+            progress(
+                .replica(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .running, message: message))
+            )
+            try await context.clock.sleep(for: RolloutMonitor.period)
+            await readStatuses(context)
+        }
+        await collectEvidence(context)
+    }
+
+    private func migratingReplica(
+        since start: ContinuousClock.Instant,
+        at version: AppVersion,
+        _ context: OrchestratorContext
+    ) -> ContainerID? {
+        guard context.cache.current.versions[desired.name] == version else { return nil }
+        return starting.first { context.clock.now - start < $0.service.update.progressDeadline }?.id
+    }
+
     private func hasWritten(_ service: Service, _ context: OrchestratorContext) async -> Bool {
         guard let old = desired.downgrade(of: service),
             !evidence.unreachable.contains(where: { $0.service == service.name })
@@ -36,8 +66,8 @@ extension DeployEnding {
         }
         for node in Set(claims.compactMap(\.node)).sorted() {
             let volumes = Set(claims.filter { $0.node == node }.map(\.volume)).sorted()
-            let commands = VolumeCommands(context: context, requester: .daemon)
-            guard (try? await commands.perform(.findWrites, volumes, on: node, { _ in })) != nil else { return true }
+            let dispatcher: VolumeDispatcher = VolumeDispatcher(context: context, requester: .daemon)
+            guard (try? await dispatcher.perform(.findWrites, volumes, on: node, { _ in })) != nil else { return true }
             let records = volumes.compactMap {
                 context.store.get(NestedKey(node, $0), from: Tables.volumes)?.upgrades[old]
             }
@@ -46,7 +76,7 @@ extension DeployEnding {
         return false
     }
 
-    mutating func readStatuses(_ context: OrchestratorContext) async {
+    private mutating func readStatuses(_ context: OrchestratorContext) async {
         let available = await context.nodes().availableIDs
         evidence.statuses = [:]
         evidence.unreachable = []

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -121,10 +122,9 @@ struct EndpointCheck {
 
     /// The replicas that pass their check and answer now. One request stands for all replicas with the same spec.
     func ready(in desired: DesiredApp, statuses: [ContainerID: ReplicaStatus]) async -> Set<ContainerID> {
-        let placed = desired.placed
         var healthy: [Service: [ContainerID]] = [:]
         for (id, status) in statuses where status.state == .known(.running) && status.isServing {
-            guard let service = placed.service(of: id), status.describes(SpecificationHash(of: service)),
+            guard let service = desired.replica(id)?.service, status.describes(SpecificationHash(of: service)),
                 Duration.seconds(context.clock.unixSeconds) - .seconds(status.startedAt)
                     >= status.minimumAge(for: service)
             else { continue }

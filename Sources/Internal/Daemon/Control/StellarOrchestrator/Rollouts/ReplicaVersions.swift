@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Remembers which replicas of a rolling update are old and which are new, to label their progress.
 struct ReplicaVersions: Sendable {
@@ -19,7 +19,9 @@ struct ReplicaVersions: Sendable {
             }
                 ?? false
         }
-        for id in rollout.slots { current[id] = returns(id.service) ? .new : .old }
+        for replica in desired.replicas where replica.standing == .outdated {
+            current[replica.id] = returns(replica.id.service) ? .new : .old
+        }
         for (name, replicas) in Dictionary(grouping: desired.updatedReplicas, by: \.id.service) {
             let isChanged =
                 current.keys.contains { $0.service == name } || desired.changesContainers(of: name)

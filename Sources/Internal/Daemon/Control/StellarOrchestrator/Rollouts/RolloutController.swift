@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -16,43 +17,39 @@ struct RolloutController: Sendable {
     let context: OrchestratorContext
     /// Per-app lock, held while a ``RolloutDriver`` runs, so that this node has at most one driver for each app.
     private let locks = KeyedLock<String>()
-    /// The apps whose rollout a user on this node is waiting for.
-    private let watched = ActiveApps()
+    /// A command in the queue drives its own rollout, or is about to replace the current one.
+    private let queue: CommandQueue
 
-    init(context: OrchestratorContext) { self.context = context }
+    init(context: OrchestratorContext, queue: CommandQueue) {
+        self.context = context
+        self.queue = queue
+    }
 
-    /// Calls `commit` to write the revision of `command`. If that starts a rollout, drives the rollout to its end
-    /// and reports to `progress`.
+    /// Drives the rollout that a user's command has started, if any, to its end. It continues even if the calling task is
+    /// cancelled.
     ///
     /// - Throws: ``AppError``, also if the rollout is rolled back, stopped or superseded.
-    func watching(
-        _ command: AppCommand,
-        _ progress: @escaping ProgressHandler,
-        commit: () async throws -> AppVersion.Write?
-    ) async throws -> AppVersion.Write? {
-        let name = command.app
-        return try await watched.during(name) {
-            guard let write = try await commit() else { return nil }
-            let cache = context.cache.current
-            // An override leaves the rollout to the command that started it.
-            guard command.scope != .override, cache.versions[name]?.command == write, cache.apps[name]?.rollout != nil
-            else { return write }
-            do {
-                try await context.jobs.perform {
-                    try await locks.withLock(name) {
-                        var driver = RolloutDriver(
-                            app: name,
-                            command: write,
-                            context: context,
-                            watcher: .init(command: command, progress: progress)
-                        )
-                        try await driver.run()
-                    }
+    func drive(_ change: CommittedChange, _ progress: @escaping CommandProgressHandler) async throws {
+        let (name, write): (String, AppVersion.Write) = (change.command.app, change.write)
+        let cache: AppCache = context.cache.current
+        guard change.hasBatches, cache.versions[name]?.command == write, cache.apps[name]?.rollout != nil else {
+            return
+        }
+        let watcher: RolloutWatcher = RolloutWatcher(command: change.command, progress: progress)
+        do {
+            try await context.jobs.perform {
+                try await locks.withLock(name) {
+                    var driver: RolloutDriver = RolloutDriver(
+                        app: name,
+                        command: write,
+                        context: context,
+                        watcher: watcher
+                    )
+                    try await driver.run()
                 }
-            } catch {
-                throw AppError(of: error)
             }
-            return write
+        } catch {
+            throw AppError(of: error)
         }
     }
 
@@ -65,7 +62,7 @@ struct RolloutController: Sendable {
             guard !running.isEmpty else { return }
             controller.wake(after: Self.period)
             let nodes = await context.nodes()
-            for name in running where !locks.isHeld(name) && !watched.contains(name) {
+            for name in running where !locks.isHeld(name) && !queue.hasCommand(for: name) {
                 guard let version = cache.versions[name],
                     version == context.cache.current.versions[name],
                     AppLeaders.ranking(for: name, among: nodes, preferring: version.driver).first == context.node.id

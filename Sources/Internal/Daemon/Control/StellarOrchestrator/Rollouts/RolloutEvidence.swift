@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Interprets what the nodes and the URLs say at the end of a change.
@@ -87,7 +88,7 @@ struct RolloutEvidence {
     }
 
     /// The URLs and warnings of the command's result.
-    var findings: [SlotProgress.Finding] {
+    var findings: [CommandProgress] {
         let missing = nodes.filter { !$0.isAvailable && $0.status != .left }.map(\.id).sorted()
         var warnings =
             missing.isEmpty

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -35,16 +36,19 @@ struct RolloutMonitor {
 
     /// How often to check for failed nodes and deadlines while no replica status changes.
     static let period = Duration.seconds(1)
-    /// The pause before a request to a replica or a node is repeated.
-    private static let retryDelay = Duration.milliseconds(250)
+    /// The pauses before a request to a replica or a node is repeated. Nothing announces that it would now succeed.
+    private static let retryDelays: Backoff = Backoff(from: .milliseconds(25), to: .milliseconds(250))
 
     /// A problem that a rollback would not fix. The change stays, but its command must fail.
     private(set) var problem: AppError?
 
     private let context: OrchestratorContext
-    var progress: ProgressHandler
+    var progress: CommandProgressHandler
     private var gate: RolloutGate
     private var endpoints: EndpointCheck
+    private let live: LiveCheck
+    /// The last of the ``retryDelays`` since a replica became ready.
+    private var retryDelay: Duration?
     private var routeWait = NodeWait()
     private var statusWait = NodeWait()
     /// The placement of the replicas whose statuses were fetched from their nodes after the watch period.
@@ -54,12 +58,14 @@ struct RolloutMonitor {
     private var waiting: [ContainerID: String] = [:]
     private var shownAsReady: Set<ContainerID>
 
-    init(context: OrchestratorContext, shownAsReady: Set<ContainerID> = [], progress: @escaping ProgressHandler) {
+    init(context: OrchestratorContext, shownAsReady: Set<ContainerID> = [], progress: @escaping CommandProgressHandler)
+    {
         self.shownAsReady = shownAsReady
         self.context = context
         self.progress = progress
         gate = RolloutGate(now: context.clock.now)
         endpoints = EndpointCheck(context: context)
+        live = LiveCheck(context: context)
     }
 
     /// The replicas that are on reachable nodes, with their latest statuses.
@@ -75,6 +81,39 @@ struct RolloutMonitor {
     /// Checks the first step without waiting.
     mutating func readiness(of reachable: [RolloutGate.Replica]) -> RolloutGate.Verdict {
         gate.verdict(reachable, now: context.clock.now)
+    }
+
+    /// See ``RolloutGate/firstWatchEnds(of:now:)``.
+    func firstWatchEnds(of reachable: [RolloutGate.Replica]) -> [String: ContinuousClock.Instant] {
+        gate.firstWatchEnds(of: reachable, now: context.clock.now)
+    }
+
+    /// Reports that the release is live, or that a replica has failed, until the watch ends or the task is cancelled.
+    ///
+    /// It decides nothing, so it works on a copy of the monitor. The copies share one ``LiveCheck``.
+    ///
+    /// - Parameter changed: all replicas that the change starts.
+    func reportWatch(of changed: [RolloutGate.Replica], in desired: DesiredApp, _ alarm: Alarm) async {
+        var copy: RolloutMonitor = self
+        while !Task.isCancelled {
+            let replicas: [RolloutGate.Replica] = await reachable(changed)
+            let readiness: RolloutGate.Verdict = copy.readiness(of: replicas)
+            if case .failed(let id, let reason) = readiness {
+                return show(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason))
+            }
+            guard let end = copy.liveWatchEnd(of: replicas, among: changed) else { return }
+            live.advance(replicas, given: readiness, of: desired, until: end, alarm, progress)
+            _ = await wait(for: alarm, until: end)
+        }
+    }
+
+    /// The end of the watch, if the release may be called live before it.
+    private func liveWatchEnd(
+        of reachable: [RolloutGate.Replica],
+        among changed: [RolloutGate.Replica]
+    ) -> ContinuousClock.Instant? {
+        guard reachable.count == changed.count, gate.ignoredFailure == nil else { return nil }
+        return gate.watchEnd(of: reachable, now: context.clock.now)
     }
 
     /// Checks the steps up to `goal`.
@@ -93,6 +132,9 @@ struct RolloutMonitor {
         let readiness = gate.verdict(replicas, now: now)
         let watchEnd = gate.watchEnd(of: replicas, now: now)
         if case .failed(let id, let reason) = readiness { return .failed(id, reason) }
+        if goal == .serving, let end = liveWatchEnd(of: replicas, among: changed) {
+            live.advance(replicas, given: readiness, of: desired, until: end, alarm, progress)
+        }
         if case .wait(let ids) = readiness {
             reportEarly(replicas, given: readiness)
             for replica in replicas where ids.contains(replica.id) {
@@ -137,7 +179,7 @@ struct RolloutMonitor {
     /// Shows a failed replica with its last log lines.
     func report(failed id: ContainerID, in desired: DesiredApp, _ reason: String) async -> SlotFailure {
         let log = await context.dispatcher.lastLines(of: id, on: desired.assignment)
-        progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: log))
+        show(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: log))
         return SlotFailure(id: id, code: .aborted, reason: reason, log: log, hasRun: true)
     }
 
@@ -146,26 +188,26 @@ struct RolloutMonitor {
     /// Whether old replicas must keep running, because a node does not route to the new ones yet.
     private mutating func isRoutingToOldReplicas(of desired: DesiredApp) async -> Bool {
         // A replica that is replaced in place keeps its address.
-        let old = (desired.rollout?.services ?? [:]).filter { $0.value.canOverlap }
-        guard let first = old.keys.min(), desired.canRollBack || old.values.contains(where: \.isExposed),
+        let old: [DesiredReplica] = desired.replicas.filter { $0.standing == .outdated && $0.declared.canOverlap }
+        guard let first = old.first?.id, desired.canRollBack || old.contains(where: \.declared.isExposed),
             desired.rollout?.isFirstStart == false
         else { return false }
         let clients = desired.assignment.entries.filter { entry in
-            old.keys.contains { $0.service != entry.slot.service }
+            old.contains { $0.id.service != entry.slot.service }
         }
         let stale = await confirmRoutes(of: desired, includingStoppedDaemons: true).filter { node, _ in
-            old.values.contains(where: \.isExposed) || clients.contains { $0.node == node }
+            old.contains(where: \.declared.isExposed) || clients.contains { $0.node == node }
         }
         for node in stale.filter(\.value.isOutage).keys.sorted() where routeWait.starts[node] == nil {
             let message =
                 "kept for up to \(GoDuration.format(NodeWait.silenceTimeout)), because \(node) still routes to it"
-            progress(SlotProgress(id: first, node: desired.assignment[first] ?? "", state: .running, message: message))
+            show(SlotProgress(id: first, node: desired.assignment[first] ?? "", state: .running, message: message))
         }
         if routeWait.continues(for: stale, now: context.clock.now) { return true }
         for node in routeWait.starts.keys.sorted() {
             let warning =
                 "\(node) missed this deploy; requests to \(first.app) through that node may fail until it recovers"
-            progress(SlotProgress(.warning(warning), app: first.app))
+            progress(.warning(warning))
         }
         return false
     }
@@ -246,7 +288,7 @@ struct RolloutMonitor {
                 return await wait(for: Alarm(clock: context.clock), until: nil)
             }
             if failure.rollsBack { return .failed(failure.id, failure.reason) }
-            progress(SlotProgress(id: failure.id, state: .failed, message: failure.reason))
+            show(SlotProgress(id: failure.id, state: .failed, message: failure.reason))
         }
         problem = failure.map { AppError(.aborted, $0.reason) } ?? evidence.nodeProblem
         if let (id, reason) = gate.ignoredFailure {
@@ -259,18 +301,22 @@ struct RolloutMonitor {
         firstURLRequest = nil
         let waived = Set(ready.filter { $0.status?.isCheckWaived == true }.map(\.id.service)).sorted().map { service in
             let name = "\(desired.name).\(service)"
-            return SlotProgress.Finding.warning(
+            return CommandProgress.warning(
                 "\(name) has never passed its health check, so the check was not waited for. See: \(Remedy("why", name))"
             )
         }
-        for finding in evidence.findings + waived { progress(SlotProgress(finding, app: desired.app.name)) }
+        for finding in evidence.findings + waived { progress(finding) }
         return .passed
     }
 
     // MARK: Waiting and progress
 
-    private func retry() async throws -> Verdict {
-        try await context.clock.sleep(for: Self.retryDelay)
+    private func show(_ event: SlotProgress) { progress(.replica(event)) }
+
+    private mutating func retry() async throws -> Verdict {
+        let delay: Duration = Self.retryDelays.delay(after: retryDelay)
+        retryDelay = delay
+        try await context.clock.sleep(for: delay)
         return .pending
     }
 
@@ -283,12 +329,15 @@ struct RolloutMonitor {
 
     private mutating func report(waiting id: ContainerID, in desired: DesiredApp, _ message: String) {
         guard !shownAsReady.contains(id), waiting.updateValue(message, forKey: id) != message else { return }
-        progress(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .starting, message: message))
+        show(SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .starting, message: message))
     }
 
     /// Drops the nodes' reports that these replicas are running. A monitor reports that once they are ready.
-    static func deferringReadiness(of ids: Set<ContainerID>, _ progress: @escaping ProgressHandler) -> ProgressHandler {
-        { event in if event.state != .running || !ids.contains(event.id) { progress(event) } }
+    static func deferringReadiness(
+        of ids: Set<ContainerID>,
+        _ progress: @escaping CommandProgressHandler
+    ) -> ProgressHandler {
+        { event in if event.state != .running || !ids.contains(event.id) { progress(.replica(event)) } }
     }
 
     /// Shows the replicas that are ready while others are not, unless their URLs and ports have yet to be tried.
@@ -303,14 +352,15 @@ struct RolloutMonitor {
     private mutating func report(ready replica: RolloutGate.Replica) {
         guard replica.isWorking, shownAsReady.insert(replica.id).inserted else { return }
         waiting[replica.id] = nil
+        retryDelay = nil
         let state: SlotState = replica.status?.hasCompleted == true ? .stopped : .running
-        progress(SlotProgress(id: replica.id, node: replica.node, state: state))
+        show(SlotProgress(id: replica.id, node: replica.node, state: state))
     }
 
     private mutating func reportUnreachable(_ replicas: [RolloutGate.Replica]) async {
         for node in await context.nodes() where !node.isAvailable {
             for replica in replicas where replica.node == node.id && waiting.removeValue(forKey: replica.id) != nil {
-                progress(SlotProgress(id: replica.id, node: node.id, state: .waiting, message: node.waitingMessage))
+                show(SlotProgress(id: replica.id, node: node.id, state: .waiting, message: node.waitingMessage))
             }
         }
     }

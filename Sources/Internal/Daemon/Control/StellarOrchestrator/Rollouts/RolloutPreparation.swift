@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -16,7 +17,7 @@ struct RolloutPreparation: Sendable {
 
     let desired: DesiredApp
     let context: OrchestratorContext
-    let progress: ProgressHandler
+    let progress: CommandProgressHandler
 
     func run() async throws -> Outcome {
         for seed in desired.rollout?.seeds ?? [] {
@@ -47,7 +48,7 @@ struct RolloutPreparation: Sendable {
             if let failure = try await context.agent(of: node).prepare([slot], { _ in }).failures.first {
                 throw StellarError(failure.code, failure.reason)
             }
-            try await VolumeCommands(context: context, requester: .daemon)
+            try await VolumeDispatcher(context: context, requester: .daemon)
                 .perform(.add(seed: seed), [seed.volume], on: home) { _ in }
             return nil
         } catch  where !Task.isCancelled {
@@ -77,13 +78,13 @@ extension OrchestratorContext {
     func recordStep(of service: String, in desired: DesiredApp) async {
         guard let step = desired.step(of: service) else { return }
         let claims: [VolumeClaim] = cache.volumeCatalog(of: desired.name).claims.filter(\.hasData)
-        let commands: VolumeCommands = VolumeCommands(context: self, requester: .daemon)
+        let dispatcher: VolumeDispatcher = VolumeDispatcher(context: self, requester: .daemon)
         await withTaskGroup(of: Void.self) { group in
             for case (let node?, let own) in Dictionary(grouping: claims, by: \.node).sorted(by: {
                 $0.key ?? "" < $1.key ?? ""
             }) {
                 let volumes: [VolumeID] = Array(Set(own.map(\.volume)).sorted().prefix(VolumeRequest.maximumVolumes))
-                group.addTask { try? await commands.perform(.record(step: step), volumes, on: node) { _ in } }
+                group.addTask { try? await dispatcher.perform(.record(step: step), volumes, on: node) { _ in } }
             }
         }
     }

@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 package import StellarState
 
 extension DesiredApp {

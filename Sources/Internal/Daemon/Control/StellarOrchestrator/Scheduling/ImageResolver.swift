@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -44,7 +45,7 @@ struct ImageResolver {
         given current: DesiredApp?,
         pulls: ImagePulls,
         isDryRun: Bool = false,
-        _ progress: @escaping ProgressHandler
+        _ progress: @escaping CommandProgressHandler
     ) async throws -> [String: String] {
         let app = command.app
         let known = knownDigests(of: app, given: current)
@@ -72,7 +73,7 @@ struct ImageResolver {
                     do {
                         let digest = try await digest(of: services[0], policy) { message, isWarning in
                             let waiting = SlotProgress(id: id, node: context.node.id, state: .pulling, message: message)
-                            progress(isWarning ? SlotProgress(.warning(message), app: app) : waiting)
+                            progress(isWarning ? .warning(message) : .replica(waiting))
                         }
                         return (image, digest)
                     } catch {
@@ -82,7 +83,8 @@ struct ImageResolver {
                             $0.image == ImageReference(image)?.pushed(for: app)?.description
                         }
                         if isDryRun, isBuilt || StellarError(of: error).isOutage { return (image, known[image]) }
-                        progress(SlotProgress(id: id, node: context.node.id, state: .failed, message: failure.reason))
+                        let node: String = context.node.id
+                        progress(.replica(SlotProgress(id: id, node: node, state: .failed, message: failure.reason)))
                         throw failure
                     }
                 }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -43,20 +44,6 @@ struct ImageUpdateCheck {
                 try await store.update(name, in: Tables.imageUpdates, to: updates)
             }
         }
-    }
-
-    /// Looks up the tags while `deploy` runs, and then reports the warnings. After a failure, a newer image may be the fix.
-    func reportingWarnings<Value>(
-        about command: AppCommand,
-        pulls: ImagePulls,
-        to progress: ProgressHandler,
-        during deploy: () async throws -> Value
-    ) async throws -> Value {
-        async let texts = warnings(about: command, pulls: pulls, isDryRun: false)
-        let result: Result<Value, any Error>
-        do { result = .success(try await deploy()) } catch { result = .failure(error) }
-        for text in await texts { progress(SlotProgress(.warning(text), app: command.app)) }
-        return try result.get()
     }
 
     /// A warning for each tag whose digest the command keeps, unless its registry confirms that it has not moved.

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -33,11 +34,10 @@ extension DesiredApp {
     /// The host paths that the replicas mount now, followed by the `earlier` ones that they no longer mount.
     func hostPathUses(after earlier: [HostPathUse]) -> [HostPathUse] {
         guard rollout != nil || app.services.contains(where: { !$0.dataMounts.isEmpty }) else { return earlier }
-        let placed = placed
         var nodes: [String: Set<String>] = [:]
         var written: Set<String> = []
         for (id, node) in assignment.entries {
-            for mount in (placed.service(of: id) ?? app.service(named: id.service))?.dataMounts ?? [] {
+            for mount in replica(id)?.service.dataMounts ?? [] {
                 nodes[mount.normalSource, default: []].insert(node)
                 if !mount.isReadOnly { written.insert(mount.normalSource) }
             }

@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Chooses nodes for an app's replicas with `Placement`, and verifies the choice by checking ports and pulling images there.
@@ -133,7 +134,7 @@ struct Scheduler {
         input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
-        input.unchangedVolumes = store.unchangedVolumes(of: app).filter { name in
+        input.unchangedVolumes = AppVolumes(of: app, in: store).unchanged.filter { name in
             nodes.contains { $0.isAvailable && $0.id == input.homes[VolumeID(app: app, name: name)] }
         }
         var uses = hostPathUses()
@@ -309,7 +310,8 @@ struct Scheduler {
                 : ClusterListener.advice(forPortHeldBy: conflict.process)
             problems.add(
                 .failedPrecondition,
-                "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process.withoutRemedies); \(advice)"
+                "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process.withoutRemedies); \(advice)",
+                listener: ClusterListener(rawValue: conflict.process)
             )
         }
         try problems.check()

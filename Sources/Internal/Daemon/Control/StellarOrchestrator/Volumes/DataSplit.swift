@@ -1,5 +1,5 @@
 import StellarCore
-package import StellarState
+package import StellarPlanning
 
 /// A service whose replicas would first get separate copies of its data, although the app's file does not ask for that.
 package struct DataSplit: Sendable {
@@ -32,7 +32,7 @@ extension ChangePlan {
     package func dataSplits(by command: AppCommand, catalog: VolumeCatalog) -> [DataSplit] {
         switch command {
         case .deploy, .update, .scale, .start: break
-        case .rollback, .restore, .changeSecret, .stop, .delete, .changeGroup: return []
+        case .rollback, .restore, .changeSecret, .stop, .down, .delete, .changeGroup: return []
         }
         guard let app = after?.app else { return [] }
         let earlier: App? = before?.app

@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 extension DesiredApp {
     /// Throws if a deploy would start a replica on empty data while existing data becomes unused, which is usually a
@@ -14,18 +14,22 @@ extension DesiredApp {
         unchanged: Set<String> = [],
         former: [Service] = []
     ) throws {
-        var earlier: App = previous?.app ?? App(name: name)
+        let (app, running): (App, App?) = (app, previous?.app)
+        var earlier: App = running ?? App(name: name)
         // If the app exists, a service that is gone matters only when it comes back.
         earlier.services += former.filter {
-            previous == nil || previous?.app.service(named: $0.name) == nil && app.service(named: $0.name) != nil
+            previous == nil || running?.service(named: $0.name) == nil && app.service(named: $0.name) != nil
         }
         let catalog = VolumeCatalog(all.claims.filter { !unchanged.contains($0.volume.name) })
         let confirm = "To start with empty data instead, deploy with --allow empty-volumes"
         let unused = catalog.volumes.filter {
             catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
         }
+        let seeded: [VolumeID: Volume] = app.seededVolumes
+        let existing: [(key: VolumeID, value: Volume)] = seeded.merging(earlier.seededVolumes) { first, _ in first }
+            .filter { catalog.exists($0.key) }.sorted { $0.key < $1.key }
         for volume in volumeUsers.flatMap(\.volumes) where !all.exists(volume) {
-            try checkHidesNoData(volume, earlier: earlier, catalog: catalog)
+            try checkHidesNoData(volume, among: seeded, of: existing)
             if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
                 throw AppError(
                     .failedPrecondition,
@@ -35,7 +39,7 @@ extension DesiredApp {
             }
             // A new, empty volume is suspicious only if the old spec did not declare it and an existing volume with data is
             // unused. Volumes added by scaling up are fine.
-            guard earlier.services(using: volume).isEmpty, !unused.isEmpty else { continue }
+            guard !unused.isEmpty, earlier.services(using: volume).isEmpty else { continue }
             try checkKeepsKind(of: volume, earlier: earlier, unused: unused)
             let old = unused.first { !earlier.services(using: $0).isEmpty } ?? unused[0]
             let users = Set((previous?.replicas(using: old) ?? []).map { "\($0.app).\($0.service)" }).sorted()
@@ -83,11 +87,13 @@ extension DesiredApp {
     }
 
     /// Throws if a new volume stands for a path that is inside that of a volume with data, or contains it.
-    private func checkHidesNoData(_ id: VolumeID, earlier: App, catalog: VolumeCatalog) throws {
-        let current = app.seededVolumes
+    private func checkHidesNoData(
+        _ id: VolumeID,
+        among current: [VolumeID: Volume],
+        of existing: [(key: VolumeID, value: Volume)]
+    ) throws {
         guard let new = current[id] else { return }
-        let known = current.merging(earlier.seededVolumes) { first, _ in first }
-        for (other, old) in known.sorted(by: { $0.key < $1.key }) where catalog.exists(other) {
+        for (other, old) in existing {
             guard new.source.pathParts.lastIndex(of: "..") == old.source.pathParts.lastIndex(of: ".."),
                 new.source.isPath(below: old.source) || old.source.isPath(below: new.source) && current[other] == nil
             else { continue }

@@ -1,14 +1,13 @@
 import StellarCore
+import StellarPlanning
 package import StellarState
 import StellarStore
 
-extension OrchestratorContext {
+extension AwaitedSite {
     /// Throws if a deploy would start a site without the data that a cluster restore has left in the backups.
-    func checkIsNotAwaited(_ app: App) throws {
-        guard let awaited = store.awaitedSite(of: app.name) else { return }
-        let catalog: VolumeCatalog = cache.volumeCatalog(of: app.name)
+    func checkIsRestored(_ app: App, catalog: VolumeCatalog) throws {
         let hasHostData: Bool = app.services.contains { !$0.dataFolders.isEmpty }
-        guard hasHostData || !awaited.volumes.allSatisfy(catalog.exists) else { return }
+        guard hasHostData || !volumes.allSatisfy(catalog.exists) else { return }
         throw AppError(
             .failedPrecondition,
             "\(app.name) would start without its data, which is still in the backups. Restore it first: "

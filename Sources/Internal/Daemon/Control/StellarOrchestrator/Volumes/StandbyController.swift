@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -131,7 +132,7 @@ actor StandbyController {
         }
         guard due[copy] ?? start <= start else { return }
         do {
-            // `VolumeCommands` would convert the error, and lose the node that caused it.
+            // `VolumeDispatcher` would convert the error, and lose the node that caused it.
             let known = context.cache.volumeCatalog(of: copy.volume.app)
             let request = VolumeRequest(.copy(to: copy.node), volumes, known: known)
             _ = try await context.agent.perform(request, by: .daemon) { _ in }

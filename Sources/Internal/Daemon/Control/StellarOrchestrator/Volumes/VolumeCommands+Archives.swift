@@ -1,14 +1,24 @@
 package import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
 
-/// Chooses the node for `sctl volumes export` and `import`. That node runs the same checks again.
+/// Chooses the node for an export, an import or an upload of files. That node runs the same checks again.
 extension VolumeCommands {
+    /// The volume that a name stands for, and the node of its primary. Throws unless that primary is usable.
+    package func primary(named name: String) async throws -> (volume: VolumeID, node: String) {
+        let report = try await finder.report(named: name)
+        guard report.condition == .ready, let home = report.primary?.node else {
+            throw AppError(.unavailable, report.problem(now: context.clock.unixSeconds) ?? "")
+        }
+        return (report.volume, home)
+    }
+
     /// The volume that a name stands for, and the node whose data a backup reads.
     ///
     /// - Parameter node: nil is the primary's node. A backup never falls back to a copy by itself.
     package func backupSource(_ name: String, on node: String?) async throws -> (volume: VolumeID, node: String) {
-        let report = try await report(named: name)
+        let report = try await finder.report(named: name)
         if let node { return (report.volume, node) }
         guard report.condition == .ready, let home = report.primary?.node else {
             let copy = report.others.first.map {
@@ -23,10 +33,10 @@ extension VolumeCommands {
     ///
     /// - Parameter node: nil is the primary's node. Another node is allowed only if there is no usable primary.
     package func restoreTarget(_ name: String, on node: String?) async throws -> (volume: VolumeID, node: String) {
-        let report = try await report(named: name)
+        let report = try await finder.report(named: name)
         let volume = report.volume
         let home = report.primary?.node ?? ""
-        if let node, node != home { try await checkSite(of: volume, allows: node, isRestore: true) }
+        if let node, node != home { try await finder.checkSite(of: volume, allows: node, isRestore: true) }
         switch report.condition {
         case .ready:
             guard node ?? home == home else {
@@ -36,7 +46,7 @@ extension VolumeCommands {
                         + "\(Remedy("volumes", "move", volume, "--to", node ?? ""))"
                 )
             }
-            try checkUnused(volume)
+            try finder.checkUnused(volume)
             return (volume, home)
         case .missing: return (volume, node ?? home)
         case .unreachable, .conflict:

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -11,7 +12,7 @@ extension VolumeCommands {
     ///   - node: nil picks the reachable node with the newest data.
     ///   - isConfirmed: false only throws an error that says what would be lost.
     package func promote(_ name: String, on node: String?, isConfirmed: Bool) async throws -> Outcome {
-        let all = try await group(named: name)
+        let all = try await finder.group(named: name)
         let available = await context.nodes().availableIDs
         let first = all.first { $0.condition != .ready } ?? all[0]
         let newest = first.condition == .conflict ? nil : first.promotable.first { available.contains($0.node) }?.node
@@ -67,8 +68,8 @@ extension VolumeCommands {
                     + "new writes on \(outcome.node) will end up as diverged data. To continue, add --yes"
             )
         }
-        try await perform(.confirm, outcome.volumes, on: outcome.node) { _ in }
-        return try await start(outcome, leaving: group)
+        try await dispatcher.perform(.confirm, outcome.volumes, on: outcome.node) { _ in }
+        return try await dispatcher.start(outcome, leaving: group)
     }
 
     /// Replaces the selected volumes with empty ones. If some of them have no usable primary, only those are replaced.
@@ -76,10 +77,10 @@ extension VolumeCommands {
     /// - Parameter node: where to create the empty volumes; nil keeps the primary's node if it is reachable.
     /// - Parameter isConfirmed: if false, only throws an error that says which data would be lost.
     package func reset(_ name: String, on node: String?, isConfirmed: Bool) async throws -> Outcome {
-        let named = try await reports(named: name)
+        let named = try await finder.reports(named: name)
         let broken = named.filter { $0.condition != .ready }
         let reports = broken.isEmpty ? named : broken
-        _ = try await group(named: name)
+        _ = try await finder.group(named: name)
         let losses = reports.map { report in
             let copy = report.promotable.first.map { ", although \($0.node) has data that you could promote instead" }
             let backup = report.backup.map { ", although you could restore \($0) instead" }
@@ -89,8 +90,8 @@ extension VolumeCommands {
         var chosen = node ?? home
         if chosen == nil {
             let desired = context.cache.current.apps[reports[0].volume.app]
-            let slots = desired?.slots(using: reports.map(\.volume)) ?? []
-            chosen = try await target(nil, for: slots, using: reports.map(\.volume), of: desired, leaving: []).id
+            chosen = try await VolumeDestination(of: reports.map(\.volume), in: desired, finder: finder)
+                .choose(nil, leaving: []).id
         }
         return try await replacePrimary(
             of: reports,
@@ -110,7 +111,6 @@ extension VolumeCommands {
         let app = String(name.prefix { $0 != "." })
         var outcome = Outcome(volumes: [], node: "")
         var names = [name]
-        var removal: Int64?
         if name == app, item == nil {
             let catalog = context.cache.volumeCatalog(of: app)
             let trashed = Set(context.store.trashedVolumes().map(\.item.status.volume).filter { $0.app == app })
@@ -118,23 +118,47 @@ extension VolumeCommands {
             let deleted: Set<VolumeID> = trashed.filter { !catalog.exists($0) }
             let earlier: Set<VolumeID> = context.volumesDeletedEarlier(than: app, among: deleted)
             names = deleted.subtracting(earlier).sorted().map { "\($0)" }
-            outcome.notes = trashed.filter(catalog.exists).sorted().map {
-                "volume \($0) exists again. To replace it and the app's secrets with those in the trash: \(Remedy("rm", app)), and then \(Remedy("volumes", "undelete", $0))"
+            let existing: [VolumeID] = trashed.filter(catalog.exists).sorted()
+            if let first = existing.first {
+                let (subject, object, each): (String, String, String) =
+                    existing.count == 1
+                    ? ("volume \(first) exists", "it", "\(Remedy("volumes", "undelete", first))")
+                    : (
+                        "\(existing.count) volumes exist", "them",
+                        "\(Remedy("volumes", "undelete", "VOLUME")) for each one in \(Remedy("volumes", "list", "--trash", app))"
+                    )
+                outcome.notes.append(
+                    "\(subject) again. To replace \(object) and the app's secrets with those in the trash: \(Remedy("rm", app)), and then \(each)"
+                )
             }
             outcome.notes += earlier.sorted().map {
                 "volume \($0) was deleted before the app. To get it back too: \(Remedy("volumes", "undelete", $0))"
             }
-            if names.isEmpty, !hasSecrets { names = [name] }
+            if names.isEmpty, !hasSecrets, outcome.notes.isEmpty { names = [name] }
         }
-        for name in names {
-            let (result, time) = try await undeleteVolume(name, item: item, isConfirmed: isConfirmed)
-            removal = max(time, removal ?? time)
+        var found: [Undeletion] = []
+        for name in names { found.append(try await undeletion(of: name, item: item)) }
+        // A volume that loses no writes needs no question, so a node takes all of those at once.
+        let canGroup: Bool = FeatureLevel.objection(to: "", needing: 2, among: await context.members()) == nil
+        let groups: [String: [Undeletion]] = Dictionary(grouping: found) {
+            canGroup && $0.losses.isEmpty && found.count <= VolumeRequest.maximumVolumes
+                ? " \($0.node)" : "\($0.report.volume)"
+        }
+        for (_, group) in groups.sorted(by: { $0.key < $1.key }) {
+            let result: Outcome = try await replacePrimary(
+                of: group.map(\.report),
+                by: .undelete(item: group[0].item.id, others: group.dropFirst().map(\.item.id).nonEmpty),
+                on: group[0].node,
+                losses: group[0].losses,
+                isConfirmed: isConfirmed
+            )
             outcome = Outcome(
                 volumes: outcome.volumes + result.volumes,
                 node: result.node,
                 notes: outcome.notes + result.notes
             )
         }
+        let removal: Int64? = found.map(\.item.time).max()
         // The secrets must not change under data that stays.
         guard !names.isEmpty || outcome.notes.isEmpty else {
             throw AppError(.alreadyExists, outcome.notes.joined(separator: "; "))
@@ -143,9 +167,15 @@ extension VolumeCommands {
         return outcome
     }
 
-    /// - Returns: Also when the data went to the trash, in seconds since 1970.
-    private func undeleteVolume(_ name: String, item: String?, isConfirmed: Bool) async throws -> (Outcome, time: Int64)
-    {
+    /// An item in the trash of a node that is to become a volume's primary.
+    private struct Undeletion {
+        var report: VolumeReport
+        var item: TrashedVolume
+        var node: String
+        var losses: [String]
+    }
+
+    private func undeletion(of name: String, item: String?) async throws -> Undeletion {
         let items = context.store.trashedVolumes().filter {
             "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
         }
@@ -158,7 +188,7 @@ extension VolumeCommands {
                 "no matching data for \"\(name)\" in the trash (see: \(Remedy("volumes", "list", "--trash", "--all-apps")))"
             )
         }
-        try checkAccess(to: [volume])
+        try finder.checkAccess(to: [volume])
         await context.witnesses.catchUp(volume.app)
         try checkSecretsCanReturn(with: volume, deletedAt: found.time)
         let catalog = context.cache.volumeCatalog(of: volume.app)
@@ -176,14 +206,7 @@ extension VolumeCommands {
             isComplete
             ? []
             : ["the undeleted data of volume \(volume) is from \(time) on \(node), and lacks all later writes"]
-        let outcome = try await replacePrimary(
-            of: [report],
-            by: .undelete(item: found.id),
-            on: node,
-            losses: losses,
-            isConfirmed: isConfirmed
-        )
-        return (outcome, found.time)
+        return Undeletion(report: report, item: found, node: node, losses: losses)
     }
 
     /// Throws if the app is running with other secrets than those that went to the trash with the data.
@@ -208,21 +231,23 @@ extension VolumeCommands {
         losses: [String],
         isConfirmed: Bool
     ) async throws -> Outcome {
-        try await checkSite(of: reports[0].volume, allows: node)
+        try await finder.checkSite(of: reports[0].volume, allows: node)
         for report in reports where report.condition == .ready && report.primary?.hasData == true {
-            try checkUnused(
+            try finder.checkUnused(
                 report.volume,
                 hint: ". If \(report.primary?.node ?? "") has just failed, try again in a few seconds"
             )
         }
-        _ = try await availableNode(node)
-        let relocation = await relocation(of: reports.map(\.volume), to: node)
+        _ = try await context.availableNode(node)
+        let relocation: VolumeRelocation = await VolumeRelocation(of: reports.map(\.volume), to: node, context)
         let desired = context.cache.current.apps[reports[0].volume.app]
+        let trash: [TrashedVolume] = context.store.trashedVolumes().map(\.item)
         let lags = reports.compactMap { report -> String? in
             let source: VolumeStatus? =
                 switch action {
                 case .promote: report.holders.first { $0.node == node }?.status
-                case .undelete(let id): context.store.trashedVolumes().first { $0.item.id == id }?.item.status
+                case .undelete(let id, let others):
+                    trash.first { $0.status.volume == report.volume && ([id] + (others ?? [])).contains($0.id) }?.status
                 default: nil
                 }
             var data: VolumeStatus = source ?? VolumeStatus(blank: report.volume)
@@ -241,10 +266,10 @@ extension VolumeCommands {
             throw AppError(.failedPrecondition, sentences.joined(separator: " "))
         }
         let volumes = reports.map(\.volume)
-        try await perform(action, volumes, on: node) { _ in }
+        try await dispatcher.perform(action, volumes, on: node) { _ in }
         for loss in losses { context.events.add(.volumeReplaced, of: volumes[0].app, loss) }
-        try await finish(relocation, of: volumes[0].app)
-        return try await start(
+        try await relocation.finish(by: requester)
+        return try await dispatcher.start(
             Outcome(volumes: volumes, node: node, notes: losses + relocation.notes + lags),
             leaving: reports
         )

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 extension VolumeCommands {
@@ -14,7 +15,7 @@ extension VolumeCommands {
         guard let volume = VolumeID(name) else {
             throw AppError(.invalidArgument, "specify the full name of the volume to delete, such as shop.data")
         }
-        try checkAccess(to: [volume])
+        try finder.checkAccess(to: [volume])
         await context.witnesses.catchUp(volume.app)
         let trash = context.store.trashedVolumes().filter {
             $0.item.status.volume == volume && node ?? $0.node == $0.node
@@ -65,7 +66,7 @@ extension VolumeCommands {
         var failures: [AppError] = []
         for node in nodes where available.contains(node) || !context.store.isForgotten(node) {
             do {
-                try await perform(.purge, [volume], on: node) { _ in }
+                try await dispatcher.perform(.purge, [volume], on: node) { _ in }
             } catch let error as AppError {
                 failures.append(AppError(error.code, "\(node) (\(error.message))"))
             }

@@ -45,6 +45,15 @@ package struct AppPlan: Sendable, Hashable {
     }
 }
 
+extension DesiredApp {
+    /// This state as the input of a `PlacementPlan`. Held replicas have no node in it.
+    var placed: PlacedApp {
+        var placed: PlacedApp = PlacedApp(pinned, on: activeAssignment)
+        for replica in divergentReplicas() { placed.former[replica.id] = replica.service }
+        return placed
+    }
+}
+
 extension Slot {
     /// One copy of the slot for each image that it needs, because a request to another node names only the service's image.
     package var imagePulls: [Slot] {

@@ -27,7 +27,7 @@ package struct AppVersion: Sendable, Hashable {
     package var command: Write
     /// The store write of the app's current rollout status; nil if the latest command has no rollout status.
     package var status: Write?
-    /// A checksum of the writes of the overrides, the placement records, the volume claims and the confirmed state.
+    /// A checksum of the writes of the overrides, the placement records, the volume claims and the outcomes of earlier commands.
     package var placements: UInt64
 
     package init(command: Write, status: Write?, placements: UInt64) {

@@ -134,25 +134,6 @@ package struct DesiredApp: StoredValue {
     /// ``app`` with a digest in each image name.
     package var pinned: App { app.pinned(to: images) }
 
-    /// The node and the current spec of each replica, except those that a rollout or restore has not let start yet.
-    package var placed: PlacedApp {
-        var placed = PlacedApp(pinned, on: assignment)
-        if rollout?.stages.isEmpty == false || restore != nil || !release.heldServices.isEmpty {
-            for (id, _) in assignment.entries where isHeld(id) { placed.assignment[id] = nil }
-        }
-        placed.former = otherSpecs
-        return placed
-    }
-
-    private var otherSpecs: [ContainerID: Service] {
-        release.upgradedReplicas.merging(rollout?.services ?? [:]) { _, old in old }
-    }
-
-    /// Whether a replica has a node, but must wait for its dependencies, its `pre_start` steps or a restore.
-    package func isHeld(_ id: ContainerID) -> Bool {
-        rollout?.stages[id.service]?.isNew == true || isSuspended(id.service)
-    }
-
     /// Whether a restore keeps a service from running, because it has not finished or a step has failed.
     package func isSuspended(_ service: String) -> Bool {
         isRestoring(service) || release.heldServices.contains(service)
@@ -160,21 +141,6 @@ package struct DesiredApp: StoredValue {
 
     /// Whether a service waits for a restore of its data.
     package func isRestoring(_ service: String) -> Bool { restore?.services.contains(service) == true }
-
-    /// The replicas that a node should run, sorted by id. Jobs are left out, because only their runs have containers.
-    package func slots(on node: String) -> [Slot] {
-        let ids = ids(on: node).filter { !isHeld($0) }
-        guard !ids.isEmpty else { return [] }
-        let placed = placed
-        return ids.compactMap { id in placed.service(of: id).map { Slot(id: id, service: $0) } }.filter {
-            $0.service.job == nil
-        }
-    }
-
-    /// The specs of a service's replicas that do not run its current spec, by replica number.
-    package func oldSpecs(of service: String) -> [Int: Service] {
-        otherSpecs.reduce(into: [:]) { if $1.key.service == service { $0[$1.key.replica] = $1.value } }
-    }
 
     /// The current release, and the older ones that are still running or that a rollback would return to.
     package var releases: [Release] { [release] + (rollout?.former.map(\.release) ?? []) }
@@ -195,16 +161,6 @@ package struct DesiredApp: StoredValue {
 
     /// The app's services, including those without replicas, but not those that an operator has removed.
     package var services: [Service] { app.services.filter { !override(of: $0.name).isRemoved } }
-
-    /// The services that ``app`` no longer has, but that keep running until its rollout has ended.
-    package var removedServices: [Service] {
-        let removed = (rollout?.services ?? [:]).filter { release.app.service(named: $0.key.service) == nil }
-        return Dictionary(grouping: removed.sorted { $0.key < $1.key }.map(\.value), by: \.name).values.map {
-            var service = $0[0]
-            service.replicas = $0.count
-            return service
-        }.sorted { $0.name < $1.name }
-    }
 
     /// The command that deploys this app from its project.
     package var commandToDeploy: Remedy {
@@ -236,7 +192,7 @@ extension Slot {
 }
 
 extension Service {
-    fileprivate func pinned(to images: [String: String]) -> Service {
+    func pinned(to images: [String: String]) -> Service {
         guard let digest = images[image], let reference = ImageReference(image) else { return self }
         var service = self
         service.image = reference.pinned(to: digest).description

@@ -42,6 +42,8 @@ package struct Override: Sendable, Hashable, Codable {
     package var stamp: StoreStamp
     /// The user who made it, if known.
     package var author: String?
+    /// For a stop: the containers that keep their files, by replica number.
+    @OmittedIfEmpty var containers: [Int: StoppedContainer] = [:]
 
     package init(_ change: Change, stamp: StoreStamp) {
         self.change = change
@@ -118,14 +120,20 @@ extension DesiredApp {
     package func spec(of release: Release) -> App {
         var app = release.app
         for name in Set(overrides.values.compactMap(\.change.service)) {
-            let override = override(of: name, in: release)
-            guard let count = override.isStopped ? 0 : override.replicas,
-                let index = app.services.firstIndex(where: { $0.name == name })
-            else { continue }
-            app.services[index].replicas = count
-            app.services[index].isGlobal = false
+            guard let index = app.services.firstIndex(where: { $0.name == name }) else { continue }
+            app.services[index] = overridden(app.services[index], in: release)
         }
         return app
+    }
+
+    /// A service of a release, with the replica count that the overrides give it.
+    func overridden(_ service: Service, in release: Release) -> Service {
+        let override: ServiceOverride = self.override(of: service.name, in: release)
+        guard let count = override.isStopped ? 0 : override.replicas else { return service }
+        var service: Service = service
+        service.replicas = count
+        service.isGlobal = false
+        return service
     }
 
     /// A service's replica count. For a stopped service, this is the count that `start` restores.

@@ -1,11 +1,6 @@
-package import StellarCore
+import StellarCore
 
 extension Endpoint {
-    /// Whether the proxy may refuse a visitor of a host name without an `allow` list.
-    package static func mayBePrivate(_ host: String) -> Bool {
-        PrivateDomain.contains(host) || IPv4Address(host) != nil
-    }
-
     fileprivate var dependsOnAddress: Bool {
         guard `protocol` == .http, let host else { return false }
         return http?.allowedNetworks.isEmpty == false || Self.mayBePrivate(host)

@@ -54,7 +54,7 @@ package struct Release: Sendable, Hashable, Codable {
     /// Set if a failed deploy made this release, from its own services and those of the release before it.
     package var stop: Stop?
     /// The replicas that keep the spec of a failed deploy, because it may have migrated their volumes.
-    @OmittedIfEmpty package var upgradedReplicas: [ContainerID: Service] = [:]
+    @OmittedIfEmpty var upgradedReplicas: [ContainerID: Service] = [:]
 
     /// The endpoints of both versions, if a stop has mixed them. A service may rely on another one's password, so the proxy
     /// keeps their restrictions until the whole app is deployed.
@@ -74,6 +74,11 @@ package struct Release: Sendable, Hashable, Codable {
     /// ``pinned``, and the ``upgradedSpecs``.
     package var specs: [App] { [pinned] + upgradedSpecs }
 
+    /// The services of the ``specs`` that mount a volume. It pins only their images.
+    package func services(using volume: VolumeID) -> [Service] {
+        app.services(using: volume).map { $0.pinned(to: images) } + upgradedSpecs.flatMap { $0.services(using: volume) }
+    }
+
     /// An app with one service for each of the ``upgradedReplicas``.
     var upgradedSpecs: [App] { upgradedReplicas.sorted { $0.key < $1.key }.map { App(name: app.name, services: [$1]) } }
 
@@ -90,7 +95,11 @@ package struct Release: Sendable, Hashable, Codable {
     /// the environment, so clients get the keyed hash from ``RevisionIDs`` instead.
     package static func hash(of app: App, _ images: [String: String]) -> String {
         var app = app.pinned(to: images)
-        for index in app.services.indices { app.services[index].replicas = 1 }
+        for index in app.services.indices {
+            app.services[index].replicas = 1
+            // Records contain this hash, and version 0.6 computes it without a `max_parallel` of 1.
+            if app.services[index].update.maxParallel == 1 { app.services[index].update.statedMaxParallel = nil }
+        }
         return String(fingerprint(of: AppFile.node(of: app).text(indented: false)).prefix(8))
     }
 

@@ -14,7 +14,7 @@ package struct ReplicaPlacement: StoredValue {
     package init(of id: ContainerID, in desired: DesiredApp, command: AppVersion.Write) {
         node = desired.assignment[id]
         move = desired.moves[id]
-        settingsHash = desired.placed.service(of: id).map(Self.hash) ?? ""
+        settingsHash = desired.replica(id).map { Self.hash(of: $0.service) } ?? ""
         self.command = command
     }
 

@@ -43,21 +43,24 @@ package struct Rollout: Sendable, Hashable, Codable {
         /// The services with the restart policy `on-failure` that ran steadily before the deploy. A new version of one fails
         /// if it exits, even with status 0.
         @OmittedIfEmpty package var longRunning: Set<String> = []
+        /// The ``Release/ID/number`` of the first in the series of unfinished deploys that this deploy has replaced; nil if
+        /// there was none. See ``DesiredApp/start(from:)``.
+        var unfinishedSince: Int?
 
         package init(isRollback: Bool = false) { self.isRollback = isRollback }
     }
 
     /// An older release, and the replicas that still run it.
-    package struct Source: Sendable, Hashable, Codable {
-        package var release: Release
-        package var slots: Set<ContainerID>
+    struct Source: Sendable, Hashable, Codable {
+        var release: Release
+        var slots: Set<ContainerID>
 
         private enum CodingKeys: String, CodingKey {
             case release
             case slots = "replicas"
         }
 
-        package init(_ release: Release, slots: Set<ContainerID> = []) {
+        init(_ release: Release, slots: Set<ContainerID> = []) {
             self.release = release
             self.slots = slots
         }
@@ -96,7 +99,9 @@ package struct Rollout: Sendable, Hashable, Codable {
 
     package var phase: Phase
     /// The releases being replaced. A rollback returns to the first one, even if no replica runs it any more.
-    package var former: [Source]
+    ///
+    /// To learn what a replica runs, use ``DesiredApp/replica(_:)``.
+    var former: [Source]
     /// The services that are waiting, by name.
     @OmittedIfEmpty package var stages: [String: Stage] = [:]
     /// The new replicas that get no visitors beside the old ones, because they have yet to answer on their URLs and ports.
@@ -108,7 +113,7 @@ package struct Rollout: Sendable, Hashable, Codable {
     /// The backup that has yet to be made, because the app's nodes were offline.
     package var backup: DeployBackup?
 
-    package init(_ phase: Phase, former: [Source] = []) {
+    init(_ phase: Phase, former: [Source] = []) {
         self.phase = phase
         self.former = former
     }
@@ -129,19 +134,7 @@ package struct Rollout: Sendable, Hashable, Codable {
     package var base: Release? { isFirstStart ? nil : former.first?.release }
 
     /// The replicas that have not been updated yet.
-    package var slots: Set<ContainerID> { former.reduce(into: []) { $0.formUnion($1.slots) } }
-
-    /// The spec of each replica that has not been updated yet.
-    package var services: [ContainerID: Service] {
-        var services: [ContainerID: Service] = [:]
-        for source in former where !source.slots.isEmpty {
-            let pinned = source.release.pinned
-            for slot in source.slots {
-                services[slot] = source.release.upgradedReplicas[slot] ?? pinned.service(named: slot.service)
-            }
-        }
-        return services
-    }
+    var slots: Set<ContainerID> { former.reduce(into: []) { $0.formUnion($1.slots) } }
 
     /// Whether a service has replicas left to update.
     package func isChanging(_ service: String) -> Bool {
@@ -149,7 +142,7 @@ package struct Rollout: Sendable, Hashable, Codable {
     }
 
     /// Removes replicas from the old releases, because the rollout has updated or deleted them.
-    package mutating func release(_ slots: some Sequence<ContainerID>) {
+    mutating func release(_ slots: some Sequence<ContainerID>) {
         for index in former.indices { former[index].slots.subtract(slots) }
     }
 }

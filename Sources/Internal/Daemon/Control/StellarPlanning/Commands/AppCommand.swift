@@ -4,8 +4,8 @@ package import struct StellarStore.StoreStamp
 
 /// A user's request to change an app.
 ///
-/// ``apply(to:with:)`` is the only code that knows what a command does. A real run and a dry run both
-/// call it. Names are `app`, `app.service` or `app.service.replica`.
+/// Only this type knows what a command does, and a real run and a dry run both get that from a ``ChangePlan``.
+/// Names are `app`, `app.service` or `app.service.replica`.
 package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Creates or replaces an app, and resolves its image tags again. The services in `keepingScaleOf` have no replica count in
     /// the app file. They keep a count that was set with `scale`, and so do those whose count in the file is unchanged.
@@ -17,8 +17,10 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// Updates the services that use a secret to another version of it.
     case changeSecret(String, secret: String, version: String)
     case scale(String, replicas: Int)
-    /// Scales to zero, and remembers the replica counts for `start`.
+    /// Scales to zero, and keeps the replica counts and the containers for `start`.
     case stop(String)
+    /// Like ``stop(_:)``, but discards the containers, also those of services that are stopped already.
+    case down(String)
     case start(String)
     case delete(String)
     /// One step of a restore from a backup.
@@ -72,12 +74,20 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
+    /// The result of a command.
+    struct Outcome {
+        /// nil if the app is deleted.
+        var state: DesiredApp?
+        /// The services whose steps the app's data lacks for the release that the command deploys.
+        var dueServices: Set<String> = []
+    }
+
     /// The command's target as the user typed it: `app`, `app.service` or `app.service.replica`.
     private var name: String {
         switch self {
         case .deploy(let app, _, _), .update(let app): app.name
         case .rollback(let release): release.app.name
-        case .scale(let name, _), .stop(let name), .start(let name), .delete(let name): name
+        case .scale(let name, _), .stop(let name), .down(let name), .start(let name), .delete(let name): name
         case .changeSecret(let app, _, _), .restore(let app, _), .changeGroup(let app, _): app
         }
     }
@@ -106,7 +116,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .deploy, .update, .rollback, .restore: .version
         case .delete: service == nil ? .version : .override
         case .changeSecret, .changeGroup: .sequel
-        case .scale, .stop, .start: .override
+        case .scale, .stop, .down, .start: .override
         }
     }
 
@@ -121,7 +131,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy: isWholeDeploy ? .requested : .noticed
         case .rollback: .requested
-        case .update, .changeSecret, .scale, .stop, .start, .delete, .restore, .changeGroup: .noticed
+        case .update, .changeSecret, .scale, .stop, .down, .start, .delete, .restore, .changeGroup: .noticed
         }
     }
 
@@ -137,6 +147,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             "scale \((try? current?.scalableService(name)).map { "\(app).\($0)" } ?? name) to \(replicas)"
         case .changeGroup(_, let group): "move to the group \(group)"
         case .stop: "stop \(name)"
+        case .down: "down \(name)"
         case .start: "start \(name)"
         case .delete: "delete \(name)"
         }
@@ -172,16 +183,22 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         case .changeSecret(_, let secret, let version):
             guard current != nil else { return nil }
             next.release.pinSecrets(to: [secret: version])
-        case .scale, .stop, .start, .delete, .restore, .changeGroup: return nil
+        case .scale, .stop, .down, .start, .delete, .restore, .changeGroup: return nil
         }
         next.dropInvalidCounts()
         return next
     }
 
-    /// A warning for each service that the command names, and that an override keeps from running as its file says.
-    package func warnings(given next: DesiredApp) -> [String] {
+    /// Warns about the overrides that outlast the command, and about the protections that a rollback removes.
+    package func warnings(from current: DesiredApp?, to next: DesiredApp) -> [String] {
         guard isDeployOrUpdate || isRollback else { return [] }
-        return next.release.app.services.filter { extent.includes($0.name) }.compactMap { service in
+        guard isRollback, let current else { return overrideWarnings(in: next) }
+        return overrideWarnings(in: next) + next.app.protectionsLost(since: current.app)
+    }
+
+    /// A warning for each service that the command names, and that an override keeps from running as its file says.
+    private func overrideWarnings(in next: DesiredApp) -> [String] {
+        next.release.app.services.filter { extent.includes($0.name) }.compactMap { service in
             let (override, id) = (next.override(of: service.name), "\(app).\(service.name)")
             if override.isRemoved { return "\(id) stays removed; to bring it back, deploy it" }
             if override.isStopped, service.replicas > 0 {
@@ -213,7 +230,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             return next.app.services.filter {
                 $0.replicas > 0 && current.app.service(named: $0.name)?.replicas == 0 && current.images[$0.image] == nil
             }
-        case .rollback, .changeSecret, .stop, .delete, .restore, .changeGroup: return []
+        case .rollback, .changeSecret, .stop, .down, .delete, .restore, .changeGroup: return []
         }
     }
 
@@ -224,36 +241,51 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     /// - Returns: nil if the app is deleted.
     /// - Throws: ``AppError`` if the command does not fit the current state, or a replica cannot be placed.
     package func apply(to current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
-        var next: DesiredApp?
+        try outcome(on: current, with: inputs).state
+    }
+
+    /// The result of ``apply(to:with:)``, with what a rollout to it must know.
+    func outcome(on current: DesiredApp?, with inputs: Inputs) throws -> Outcome {
+        var outcome: Outcome
         do {
-            next = try change(current, with: inputs)
+            outcome = try change(current, with: inputs)
         } catch let failure as PlacementErrors {
             throw AppError(.failedPrecondition, inputs.placement.explain(failure))
         }
+        outcome.state = try outcome.state.map { try completing($0, after: current, with: inputs) }
+        return outcome
+    }
+
+    /// Checks a changed state, and fills in the fields that every command maintains.
+    private func completing(_ changed: DesiredApp, after current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp
+    {
+        var next: DesiredApp = changed
         switch self {
         case .restore, .changeGroup: break
-        default: try next?.checkReservations(since: current, inputs.placement)
+        default: try next.checkReservations(since: current, inputs.placement)
         }
-        next?.addImageVolumes(inputs.placement.imageVolumes)
-        next?.startSchedules(after: current, now: inputs.now)
+        next.addImageVolumes(inputs.placement.imageVolumes)
+        next.startSchedules(after: current, now: inputs.now)
         guard scope != .override else { return next }
         let isNewVersion =
-            isDeployOrUpdate && current?.deployBackup != nil && next?.release.hash != current?.release.hash
-        next?.deployBackup = isNewVersion ? current?.backupOfUnfinishedDeploy : current?.deployBackup
-        next?.undoBackup = current?.undoBackup
+            isDeployOrUpdate && current?.deployBackup != nil && next.release.hash != current?.release.hash
+        next.deployBackup = isNewVersion ? current?.backupOfUnfinishedDeploy : current?.deployBackup
+        next.undoBackup = current?.undoBackup
         // A deploy that is cancelled has turned nothing on.
         let settled: Release? = (isRollback ? current?.rollbackTarget : nil) ?? current?.release
-        if settled?.checksContainers == true || isDeployOrUpdate && next?.release.app.admitsByAddress == true {
-            next?.release.checksContainers = true
+        if settled?.checksContainers == true || isDeployOrUpdate && next.release.app.admitsByAddress == true {
+            next.release.checksContainers = true
         }
-        if case .restore(_, let step) = self, endsRestore { next?.undoBackup = step.undoBackup }
-        next?.command = summary(given: current)
+        if case .restore(_, let step) = self, endsRestore { next.undoBackup = step.undoBackup }
+        next.command = summary(given: current)
         return next
     }
 
-    private func change(_ current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
+    private func change(_ current: DesiredApp?, with inputs: Inputs) throws -> Outcome {
         try checkAllowed(during: current?.restore)
-        if case .restore(_, let step) = self { return try step.apply(to: current, named: app, with: inputs) }
+        if case .restore(_, let step) = self {
+            return Outcome(state: try step.apply(to: current, named: app, with: inputs))
+        }
         guard current != nil || isDeploy else { throw AppError.notFound(self == .delete(name) ? name : app) }
         // A new rollout would let the unfinished one succeed without its user.
         if case .changeSecret = self { try current?.checkNoRollout() }
@@ -261,22 +293,27 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             replaced.release.images.merge(inputs.digests) { known, new in isDeploy ? new : known }
             var next = try DesiredApp(deploying: replaced.release, over: current, with: inputs, choosesGroup: isDeploy)
             if scope == .sequel { next.isRestricted = replaced.isRestricted }
-            if let current, isDeploy || isRollback {
-                let due: Set<String> = next.servicesToCatchUp(with: inputs.volumes, after: current, extent: extent)
+            guard let current else { return Outcome(state: next) }
+            var due: Set<String> = next.servicesToCatchUp(with: inputs.volumes, after: current, extent: extent)
+            if isDeploy || isRollback {
+                due.formUnion(next.servicesToRepeat(after: current, extent: extent))
                 next.recreate(due, after: current, extent: extent)
             }
-            return next
+            return Outcome(state: next, dueServices: due)
         }
-        guard var next = current, self != .delete(app) else { return nil }
-        if case .changeGroup(_, let group) = self { return next.changingGroup(to: group, inputs.placement) }
+        guard var next = current, self != .delete(app) else { return Outcome(state: nil) }
+        if case .changeGroup(_, let group) = self {
+            return Outcome(state: next.changingGroup(to: group, inputs.placement))
+        }
         next.addImages(inputs.digests)
         try next.override(
             try overrides(in: next),
             at: inputs.stamp,
             inputs.placement,
-            removing: Selection(name)?.replica
+            removing: Selection(name)?.replica,
+            keepsContainers: self != .down(name)
         )
-        return next.services.isEmpty && next.removedServices.isEmpty ? nil : next
+        return Outcome(state: next.services.isEmpty && next.removedServices.isEmpty ? nil : next)
     }
 
     /// Refuses a command that could start a service on data that is only partly restored.
@@ -286,7 +323,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         throw AppError(.failedPrecondition, hold.explanation)
     }
 
-    /// The overrides that a `scale`, `stop`, `start` or the deletion of a service makes.
+    /// The overrides that a `scale`, `stop`, `down`, `start` or the deletion of a service makes.
     private func overrides(in current: DesiredApp) throws -> [Override.Change] {
         if case .scale(_, let replicas) = self {
             let service = try current.scalableService(name)
@@ -297,7 +334,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         let selected = (current.services + current.removedServices).filter { service == nil || service == $0.name }
         if service != nil, selected.isEmpty { throw AppError.notFound(name) }
         if case .delete = self { return try selected.map { try current.removal(of: selection, from: $0) } }
-        let isStop = self == .stop(name)
+        let isDown: Bool = self == .down(name)
+        let isStop: Bool = isDown || self == .stop(name)
         guard selection.replica == nil else {
             throw AppError(
                 .invalidArgument,
@@ -305,8 +343,9 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
             )
         }
         let changes: [Override.Change] = selected.filter { !$0.isGlobal }.compactMap {
-            guard !isStop else { return $0.replicas > 0 ? .stop(service: $0.name) : nil }
-            return current.override(of: $0.name).isStopped ? .start(service: $0.name) : nil
+            let isStopped: Bool = current.override(of: $0.name).isStopped
+            guard !isStop else { return $0.replicas > 0 || isDown && isStopped ? .stop(service: $0.name) : nil }
+            return isStopped ? .start(service: $0.name) : nil
         }
         if isStop, changes.isEmpty, let global = selected.first(where: \.isGlobal) {
             throw AppError(

@@ -12,6 +12,14 @@ package struct AppError: DaemonError, Hashable {
     private var list: [String]?
     package var problems: [String] { list ?? [message] }
     package var outcome: Outcome?
+    /// The daemon's own listeners that have ports which the app publishes.
+    package var listeners: Set<ClusterListener> = []
+
+    package var stellarError: StellarError {
+        var error: StellarError = StellarError(code, problems: problems)
+        error.listeners = listeners
+        return error
+    }
 
     package init(_ code: StellarError.Code, _ message: String) {
         self.code = code
@@ -23,6 +31,7 @@ extension AppError {
     package init(_ cause: StellarError) {
         self.init(cause.code, cause.message)
         if cause.problems.count > 1 { list = cause.problems }
+        listeners = cause.listeners
     }
 
     package init(outcome: Outcome?, _ message: String) {

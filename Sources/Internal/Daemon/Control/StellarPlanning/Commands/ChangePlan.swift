@@ -31,7 +31,8 @@ package struct ChangePlan: Sendable {
         status: (ContainerID) -> ReplicaStatus?
     ) throws {
         self.before = before
-        after = try command.apply(to: before, with: inputs)
+        let outcome: AppCommand.Outcome = try command.outcome(on: before, with: inputs)
+        after = outcome.state
         guard let after, let spec = command.spec(given: before) else {
             first = self.after
             downtime = Self.downtime(from: before, to: self.after, inBatches: false, placement: inputs.placement)
@@ -40,12 +41,8 @@ package struct ChangePlan: Sendable {
         try command.extent.check(spec, over: before, under: inputs.policy)
         let running = before?.retiring(before: after, rerunsUnchanged: command.occasion == .requested, status: status)
         backup = inputs.backup?.backup(from: before, to: after, inputs.placement)
-        let due: Set<String> =
-            before.map { after.servicesToCatchUp(with: inputs.volumes, after: $0, extent: command.extent) } ?? []
-        let replaced: Set<String> = after.replacedServices(in: inputs.volumes.map { before?.inspecting($0) ?? $0 })
-            .subtracting(due).filter(command.extent.includes)
-        // A new secret keeps the code, which may be older than the data.
-        let outgrown: Set<String> = command.scope == .sequel ? before?.outgrownServices(in: inputs.volumes) ?? [] : []
+        let due: Set<String> = outcome.dueServices
+        let steps: StepChoice = StepChoice(for: command, from: before, to: after, due: due, volumes: inputs.volumes)
         // An unfinished deploy may have stored the same files.
         let seeded: [VolumeID: Volume] = spec.seededVolumes
         let inherited: [StoredSeed] = (before?.rollout?.seeds ?? []).filter { old in
@@ -55,7 +52,7 @@ package struct ChangePlan: Sendable {
             from: running,
             inputs.placement,
             rollingBackWith: command.isRollback ? due : nil,
-            skipping: replaced.union(outgrown),
+            skipping: steps.skipped,
             extent: command.extent,
             backup: backup,
             seeds: inherited + inputs.seeds
@@ -68,13 +65,14 @@ package struct ChangePlan: Sendable {
         }
         self.first = first
         downtime = Self.downtime(from: running, to: after, inBatches: first.rollout != nil, placement: inputs.placement)
-        warnings = command.warnings(given: after)
+        warnings = command.warnings(from: before, to: after)
+        if let before { warnings += first.describeLapses(since: before).map(\.text) }
         if command.isDeployOrUpdate, let warning = after.containerWarning(since: before) { warnings.append(warning) }
-        // Code that is running already has been accepted.
-        let older: String? = replaced.filter { after.step(of: $0)?.origin != before?.step(of: $0)?.origin }.min()
         migrationRisk =
             command.isDeployOrUpdate
-            ? older.map { "a newer version of \(after.name).\($0) than this one may have migrated the app's data" }
+            ? steps.downgraded.map {
+                "a newer version of \(after.name).\($0) than this one may have migrated the app's data"
+            }
             : risk?.reason
     }
 

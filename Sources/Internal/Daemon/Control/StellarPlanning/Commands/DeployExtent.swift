@@ -12,6 +12,10 @@ package struct DeployExtent: Sendable, Hashable, Codable {
     package var statedCounts: Set<String> = []
     /// The services of inactive profiles, which are in the spec only so that they stay as they are.
     package var inactive: Set<String> = []
+    /// Whether the deploy is only planned, to run one of its services once. The others then need not fit it.
+    package var isOneOff: Bool = false
+
+    private enum CodingKeys: CodingKey { case services, startsStopped, statedCounts, inactive }
 
     package init(services: Set<String>? = nil, startsStopped: Bool = false) {
         self.services = services
@@ -88,6 +92,8 @@ package struct DeployExtent: Sendable, Hashable, Codable {
                 "cannot deploy only a part of \(merged.name): \(reason). To deploy all services: \(Remedy("deploy"))"
             )
         }
+        do { _ = try merged.validated() } catch { throw refusal("\(error)") }
+        guard !isOneOff else { return }
         if let rollout = current?.rollout,
             let name = kept.first(where: { rollout.isChanging($0) || rollout.stages[$0] != nil })
         {
@@ -102,6 +108,5 @@ package struct DeployExtent: Sendable, Hashable, Codable {
         if !kept.isEmpty, current?.becomesPrivileged(with: merged, under: policy) == true {
             throw refusal("the app becomes privileged")
         }
-        do { _ = try merged.validated() } catch { throw refusal("\(error)") }
     }
 }

@@ -25,7 +25,8 @@ extension DesiredApp {
         } else {
             group = Placement.group(of: app, inputs.placement, keeping: Assignment()) ?? NodeGroups.main
         }
-        assignment = try placeAtSite(inputs.placement, keeping: previous?.assignment ?? Assignment())
+        let homes: Assignment = previous?.assignmentWithStopped(inputs.placement) ?? Assignment()
+        assignment = try placeAtSite(inputs.placement, keeping: homes)
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
             }
@@ -73,14 +74,23 @@ extension DesiredApp {
     /// Adds overrides, and chooses the nodes of the replicas that they add. Other services are left alone.
     ///
     /// - Parameter replica: the number of the replica that a removal takes away.
+    /// - Parameter keepsContainers: whether the replicas that a stop ends keep their containers.
     mutating func override(
         _ changes: [Override.Change],
         at earliest: StoreStamp,
         _ input: PlacementInput,
-        removing replica: Int?
+        removing replica: Int?,
+        keepsContainers: Bool
     ) throws {
         let (stamp, wasValid) = (stamp(notBefore: earliest), (try? app.validate()) != nil)
-        for change in changes { overrides[change.subject] = Override(change, stamp: stamp) }
+        let (before, homes): (DesiredApp, Assignment) = (self, assignmentWithStopped(input))
+        for change in changes {
+            var override: Override = Override(change, stamp: stamp)
+            if keepsContainers, case .stop(let service) = change {
+                for (id, container) in before.containers(of: service) { override.containers[id.replica] = container }
+            }
+            overrides[change.subject] = override
+        }
         for service in Set(changes.compactMap(\.service)).sorted() {
             var replicas = assignment.entries.filter { $0.slot.service == service && $0.slot.replica != replica }
             if app.service(named: service)?.replicas ?? 0 == 0 {
@@ -88,7 +98,7 @@ extension DesiredApp {
             } else if replica == nil {
                 // The mix of versions after a stopped deploy need not be a valid file.
                 if wasValid { try app.validate() }
-                replicas = try place(app, input, keeping: assignment).entries.filter { $0.slot.service == service }
+                replicas = try place(app, input, keeping: homes).entries.filter { $0.slot.service == service }
             }
             resize(service, onto: Dictionary(uniqueKeysWithValues: replicas.map { ($0.slot.replica, $0.node) }))
         }

@@ -1,4 +1,3 @@
-import StellarAPI
 package import StellarCore
 
 /// The public ports and host names of apps, by node. Commands compare the values before and after a change.

@@ -17,10 +17,11 @@ package struct PortNode: Sendable {
         self.isPublic = isPublic
     }
 
-    package init(_ view: NodeView, addresses: NodeAddresses?) {
-        let outer = addresses?.public ?? []
-        let local = addresses?.local ?? []
-        self.init(Node(id: view.id, address: view.address, labels: view.labels), isPublic: !outer.isEmpty)
+    /// - Parameters:
+    ///   - local: The addresses of the node's interfaces.
+    ///   - outer: The addresses at which the internet reaches the node.
+    package init(_ node: Node, local: [String], public outer: [String]) {
+        self.init(node, isPublic: !outer.isEmpty)
         // Behind 1:1 NAT, the connections arrive at a private address.
         exposedAddresses = (outer.allSatisfy(local.contains) ? outer : local).compactMap { IPv4Address($0) }
         localAddresses = local.compactMap { IPv4Address($0) }
@@ -42,20 +43,6 @@ extension [PortNode] {
     }
 }
 
-extension StoreBackend {
-    /// The cluster's members, including those that are down and will open their ports when they return.
-    ///
-    /// - Parameter views: The nodes that gossip reports, with their current labels.
-    package func portNodes(_ views: [NodeView]) -> [PortNode] {
-        members(given: views).map { portNode($0) }
-    }
-
-    /// This node, with its current labels.
-    package func portNode(own: Node) -> PortNode { portNode(labeled([.itself(own)])[0]) }
-
-    private func portNode(_ view: NodeView) -> PortNode { PortNode(view, addresses: addresses(of: view.id)) }
-}
-
 extension DesiredApp {
     /// The nodes that have a replica of a service, or that its app file and its group allow.
     func allowedNodes(of service: Service, among all: [PortNode]) -> Set<String> {
@@ -71,5 +58,20 @@ extension DesiredApp {
     func nodes(opening port: PublishedPort, of service: Service, among all: [PortNode]) -> Set<String> {
         guard service.mode(of: port) == .mesh else { return nodes(of: service.name) }
         return allowedNodes(of: service, among: all).union(port.mode == .mesh ? all.map(\.id) : [])
+    }
+
+    /// Whether a node has replicas that should stay in the app's group, although it is not in that group.
+    package func hasReplicas(outsideGroupOn node: PortNode) -> Bool {
+        app.services.contains {
+            $0.staysInGroup && !$0.isGlobal && !allows($0, on: node) && nodes(of: $0.name).contains(node.id)
+        }
+    }
+
+    /// The replicas of global services that a node's labels rule out. A service that suits no other node keeps its replica.
+    package func globalReplicas(leaving node: PortNode, for others: [PortNode]) -> [ContainerID] {
+        assignment.replicas(on: node.id).filter { id in
+            guard let service = app.service(named: id.service), service.isGlobal else { return false }
+            return !allows(service, on: node) && others.contains { allows(service, on: $0) }
+        }
     }
 }

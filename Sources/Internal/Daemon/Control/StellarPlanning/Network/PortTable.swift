@@ -1,5 +1,4 @@
 package import StellarCore
-package import StellarNet
 
 /// The published ports of all services, derived from the desired state.
 package struct PortTable: Sendable {
@@ -12,9 +11,9 @@ package struct PortTable: Sendable {
         /// The nodes on which the port is open.
         package var nodes: Set<String>
         /// The container ports of replicas still on an older revision, by replica number.
-        var formerPorts: [Int: UInt16] = [:]
+        package var formerPorts: [Int: UInt16] = [:]
         /// The numbers of the replicas whose older revision did not admit everyone who can reach this port.
-        var excludedReplicas: Set<Int> = []
+        package var excludedReplicas: Set<Int> = []
 
         /// Whether the port is one that the proxy uses internally. A service on such a port could redirect Caddy's
         /// traffic.
@@ -77,24 +76,6 @@ package struct PortTable: Sendable {
                     excludedReplicas: Set(former.filter { $0.value.wouldBeExposed(by: port) }.keys)
                 )
             }
-        }
-    }
-
-    /// The port forwards that a node should have.
-    ///
-    /// - Parameters:
-    ///   - all: The serving replicas of all nodes, by `app.service`.
-    ///   - own: The serving replicas on `node`.
-    package func forwards(on node: String, all: [String: [Replica]], own: [String: [Replica]]) -> [(Entry, PortForward)]
-    {
-        entries.filter { $0.isOpen(on: node) }.map { entry in
-            let serving = (entry.mode == .mesh ? all : own)[entry.service] ?? []
-            let replicas = serving.filter { !entry.excludedReplicas.contains($0.number) }.nearest
-            var forward = PortForward(entry.port, to: replicas.map(\.address).sorted())
-            for replica in replicas where entry.formerPorts[replica.number] != entry.port.containerPort {
-                forward.otherPorts[replica.address] = entry.formerPorts[replica.number]
-            }
-            return (entry, forward)
         }
     }
 }

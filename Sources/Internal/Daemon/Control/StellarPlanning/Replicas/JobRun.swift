@@ -2,10 +2,7 @@ package import StellarCore
 
 /// One run of a job or of a `pre_start` step. The node that runs it writes this record before the container starts.
 package struct JobRun: StoredValue {
-    package enum Trigger: String, Sendable, Hashable, Codable {
-        case deploy, schedule, manual
-        case preStart = "pre_start"
-    }
+    package typealias Trigger = JobTrigger
 
     package enum State: String, Sendable, Hashable, Codable {
         case running, succeeded, failed

@@ -20,8 +20,7 @@ extension DesiredApp {
     /// The replica that is hardest to move leads, and only that one is rescheduled.
     package var networkLeaders: [ContainerID: ContainerID] {
         guard specs.contains(where: { $0.services.contains { $0.networkOwner != nil } }) else { return [:] }
-        let placed = placed
-        let slots = assignment.entries.compactMap { id, _ in placed.service(of: id).map { Slot(id: id, service: $0) } }
+        let slots: [Slot] = replicas.map(\.slot)
         var leaders: [ContainerID: ContainerID] = [:]
         for (owner, group) in Dictionary(grouping: slots, by: { $0.service.networkOwner ?? $0.id.service })
         where group.contains(where: { $0.id.service != owner }) {

@@ -94,23 +94,6 @@ package struct SlotProgress: Sendable, Hashable {
     package var message = ""
     /// The last lines of the container's output, when the state is failed.
     package var log: [String] = []
-    /// If set, the event is part of the command's result, and is not about a replica. It never comes from another node.
-    package private(set) var finding: Finding?
-
-    package enum Finding: Sendable, Hashable {
-        case warning(String)
-        /// A message for the user to see at once.
-        case note(String)
-        /// A warning about a port, which applies only if the deploy stays in effect.
-        case portChange(String)
-        /// `service` is `app.service`, and `status` is nil if the URL was not requested.
-        case url(String, service: String, status: Int?)
-    }
-
-    package init(_ finding: Finding, app: String) {
-        self.init(id: ContainerID(app: app, service: "", replica: 0), state: .running)
-        self.finding = finding
-    }
 
     package init(
         id: ContainerID,
@@ -150,25 +133,5 @@ package struct PullStep: Sendable, Hashable {
         self.offset = offset
         self.total = total
         self.image = image
-    }
-}
-
-/// The files of one container on the host.
-package struct SlotFiles: Sendable, Hashable {
-    /// The path of the file that receives the container's standard output and standard error.
-    package var log: String
-    package var hosts: String
-    package var hostname: String
-    package var resolvConf: String
-    /// The directory with the container's copies of the service's `files`.
-    package var copies: String
-
-    /// Builds the paths of a container's files inside `directory`, the container's own directory on the host.
-    package init(directory: String) {
-        log = "\(directory)/log"
-        hosts = "\(directory)/hosts"
-        hostname = "\(directory)/hostname"
-        resolvConf = "\(directory)/resolv.conf"
-        copies = "\(directory)/files"
     }
 }

@@ -13,7 +13,7 @@ package struct FailureEvidence {
     package init() {}
 }
 
-/// Decides how a rollout goes on after a failure. It is a pure function of the stored state and the evidence.
+/// Decides how a deploy goes on after a failure. It is a pure function of the stored state and the evidence.
 package struct DeployEnding {
     package let desired: DesiredApp
     /// The replica or run that has failed.
@@ -57,6 +57,19 @@ package struct DeployEnding {
         case .stopping(let first, _): return stop(because: first.reason, input)
         case .starting, .restoring, nil: return stop(because: reason, input)
         }
+    }
+
+    /// The state after the failure of a deploy without batches, which has no working release to return to. Its replicas stay
+    /// as they are.
+    ///
+    /// - Returns: nil if the app has no replicas.
+    package static func stop(withoutBatches desired: DesiredApp, because reason: String) -> DesiredApp? {
+        guard let first = desired.assignment.entries.first?.slot else { return nil }
+        let failure: DeployFailure = DeployFailure(.stopped, of: first.run(0), because: reason)
+        var stopped: DesiredApp = desired
+        stopped.release.stop = Release.Stop(failure: failure, unchanged: [], mayHaveMigrated: false)
+        stopped.lastFailure = failure
+        return stopped
     }
 
     // MARK: Choosing
@@ -179,9 +192,9 @@ package struct DeployEnding {
 
     /// The replicas, each with the newest spec that it may be running.
     private var replicas: [Slot] {
-        let (placed, pinned) = (desired.placed, desired.pinned)
-        return placed.assignment.entries.compactMap { id, _ in
-            guard let service = placed.service(of: id), service.job == nil else { return nil }
+        let pinned: App = desired.pinned
+        return desired.replicas.filter { !$0.isHeld && $0.declared.job == nil }.map { replica in
+            let (id, service): (ContainerID, Service) = (replica.id, replica.service)
             // A node that is only cut off goes on with the deploy by itself.
             if evidence.unreachable.contains(id), service.hasDataOnNodes, let new = pinned.service(named: id.service) {
                 return Slot(id: id, service: new)
@@ -423,12 +436,8 @@ extension Release {
 
     /// The services whose job or `pre_start` steps have other commands than in an earlier release. A command can hold a whole migration.
     fileprivate func servicesWithOtherSteps(than old: Release) -> [Service] {
-        func commands(of service: Service?) -> [[String]] {
-            service?.deployRuns.map { $0.process.command + $0.process.args } ?? []
-        }
-        return pinned.services.filter {
-            app.hasData && $0.update.onFailure != .rollback && !$0.deployRuns.isEmpty
-                && commands(of: $0) != commands(of: old.app.service(named: $0.name))
+        pinned.servicesWithOtherSteps(than: old.app, comparingImages: false).filter {
+            app.hasData && $0.update.onFailure != .rollback
         }
     }
 }

@@ -1,11 +1,28 @@
 package import StellarCore
 
-// Selects the replicas that a `RolloutMonitor` checks.
+// Selects the services and replicas that a rollout has changed, and must check.
 extension DesiredApp {
     /// Whether a service's containers differ from those that a rollback would return to.
     package func changesContainers(of service: String) -> Bool {
         baseSpec?.service(named: service).map(SpecificationHash.init)
             != pinned.service(named: service).map(SpecificationHash.init)
+    }
+
+    /// Whether a rollout is moving a service of ``app`` away from other settings or another image.
+    package func isReplacing(_ service: Service) -> Bool {
+        guard let rollout, !rollout.isFirstStart else { return false }
+        return rollout.former.contains {
+            spec(of: $0.release).service(named: service.name) != service
+                || $0.release.images[service.image] != images[service.image]
+        }
+    }
+
+    /// The updated replicas that have yet to answer on their URLs and ports; see ``Rollout/untested``.
+    package var untestedReplicas: Set<ContainerID> { rollout.map { $0.untested.subtracting($0.slots) } ?? [] }
+
+    /// Whether a rollout has yet to test all of a service's replicas.
+    package func isUntested(_ service: String) -> Bool {
+        rollout?.untested.isSuperset(of: placedReplicas(of: service)) ?? false
     }
 
     /// The value of ``Rollout/Update/longRunning`` for a deploy of `next` over this state.
@@ -34,7 +51,8 @@ extension DesiredApp {
     /// these replicas to become ready.
     package var updatedReplicas: [RolloutGate.Replica] {
         guard let rollout else { return [] }
-        let (old, pinned, base) = (rollout.slots.union(release.upgradedReplicas.keys), pinned, baseSpec)
+        let old: Set<ContainerID> = Set(divergentReplicas().map(\.id))
+        let (pinned, base): (App, App?) = (self.pinned, baseSpec)
         let former = rollout.former.map { spec(of: $0.release).pinned(to: $0.release.images) }
         let isStopping = rollout.phase.failure?.ending == .stopped
         let changing = pinned.services.filter { service in
@@ -92,19 +110,17 @@ extension DesiredApp {
 
     /// The placed replicas among `ids`, for a change without batches.
     package func replicas(among ids: [ContainerID], areWatched: Bool) -> [RolloutGate.Replica] {
-        let placed = placed
         var hashes: [Service: SpecificationHash] = [:]
-        return ids.sorted().compactMap { id in
-            guard let node = placed.assignment[id], var service = placed.service(of: id), service.job == nil else {
-                return nil
-            }
+        return ids.sorted().compactMap(replica).compactMap { replica -> RolloutGate.Replica? in
+            guard let node = replica.node, !replica.isHeld, replica.declared.job == nil else { return nil }
+            var service: Service = replica.service
             let hash = hashes[service] ?? SpecificationHash(of: service)
             hashes[service] = hash
             if !areWatched { service.update.minHealthyTime = service.update.minHealthyTime ?? .zero }
             // Only batches continue after a failure.
             service.update.onFailure = .pause
             return RolloutGate.Replica(
-                id: id,
+                id: replica.id,
                 node: node,
                 service: service,
                 specification: hash,

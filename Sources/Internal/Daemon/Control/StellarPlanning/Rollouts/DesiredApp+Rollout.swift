@@ -22,14 +22,14 @@ extension DesiredApp {
     ) throws -> DesiredApp {
         if due == nil { try checkStepsCanRun(after: previous) }
         let isFirst = previous == nil || previous?.rollout?.isFirstStart == true
-        let phase: Rollout.Phase = isFirst ? .starting : .updating(Rollout.Update(isRollback: due != nil))
+        var update: Rollout.Update = Rollout.Update(isRollback: due != nil)
+        if due == nil { update.unfinishedSince = previous?.unfinishedSince }
+        let phase: Rollout.Phase = isFirst ? .starting : .updating(update)
         let started = previous.map { rollout(from: $0, phase) } ?? self
+        let unproven: Set<String> = previous.map(started.servicesWithUnprovenReplicas) ?? []
         func batch(holdsAll: Bool) throws -> DesiredApp {
             try started.staged(after: previous, phase, extent: extent, only: due, skipping: skipped, holdsAll: holdsAll)
-                .nextBatch(
-                    input,
-                    isFirst: true
-                )
+                .nextBatch(input, isFirst: true, waitingFor: unproven)
         }
         let available: Set<String> = input.cordoned.union(input.nodes.map(\.id))
         var first = try batch(holdsAll: false)
@@ -57,6 +57,19 @@ extension DesiredApp {
             ". To update it with downtime and without a rollback, run \(Remedy("stop", name)), repeat this command, and run "
             + "\(Remedy("start", name))"
         throw AppError(.invalidArgument, problem + (canStop ? advice : ""))
+    }
+
+    /// The services that have a replica to which a stopped or unfinished deploy has already given the new spec. That replica
+    /// counts as the first batch, because it may be failing.
+    private func servicesWithUnprovenReplicas(after previous: DesiredApp) -> Set<String> {
+        let changing: Set<String> = Set(outdatedReplicas.map(\.service))
+        let interrupted: Set<String> = previous.canRollBack ? Set(previous.outdatedReplicas.map(\.service)) : []
+        let unproven: [DesiredReplica] = previous.replicas.filter { before in
+            let id: ContainerID = before.id
+            return (before.standing == .keptUpgraded || before.standing == .current && interrupted.contains(id.service))
+                && changing.contains(id.service) && assignment[id] != nil && replica(id)?.standing == .current
+        }
+        return Set(unproven.map(\.id.service))
     }
 
     /// The ``rollbackTarget`` with the values of secrets that this unfinished rollout was setting, if it changes nothing else
@@ -94,10 +107,9 @@ extension DesiredApp {
     /// - Returns: no rollout if nothing changes that could break the app.
     func rollout(from previous: DesiredApp, _ phase: Rollout.Phase) -> DesiredApp {
         let plan = AppPlan(from: previous, to: self)
-        let (before, after) = (previous.placed, placed)
         // A new port or health check is rolled out too, so that a mistake in it does not take the service offline.
         func changesCheck(_ step: AppPlan.Step) -> Bool {
-            guard step.action == .keep, let old = before.service(of: step.slot.id) else { return false }
+            guard step.action == .keep, let old = previous.replica(step.slot.id)?.declared else { return false }
             let new = step.slot.service
             if let probe = new.healthCheck?.probe, probe != .none, probe != old.healthCheck?.probe { return true }
             return new.readinessPort.map { old.readinessPort ?? $0 != $0 } ?? false
@@ -114,14 +126,12 @@ extension DesiredApp {
         var (started, old) = (self, Set(changing.map(\.slot.id)))
         for (slot, _) in assignment.entries where services.contains(slot.service) { started.assignment[slot] = nil }
         var hashes: [Service: SpecificationHash] = [:]
-        for (slot, node) in before.assignment.entries where services.contains(slot.service) {
+        for (slot, node) in previous.activeAssignment.entries where services.contains(slot.service) {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
             // might remove a different replica instead, and each replica has its own data.
             if assignment[slot] == nil, app.service(named: slot.service)?.hasExclusiveVolume == true { continue }
             started.assignment[slot] = node
-            guard let former = before.service(of: slot), let service = after.service(of: slot) else {
-                continue
-            }
+            guard let former = previous.replica(slot)?.service, let service = replica(slot)?.service else { continue }
             let hash = hashes[service] ?? SpecificationHash(of: service)
             hashes[service] = hash
             if SpecificationHash(of: former) != hash { old.insert(slot) }
@@ -252,19 +262,22 @@ extension DesiredApp {
         return last
     }
 
-    /// The state after the next batch. A rollback or stop ends here once nothing is left to update, but a deploy is watched first.
+    /// The state after the next batch of at most `max_parallel` replicas. A rollback or stop ends here once nothing is left
+    /// to update, but a deploy is watched first.
     ///
     /// - Parameter broken: failed replicas, which are replaced first.
     /// - Parameter isFirst: whether this rollout has just replaced another. New replicas from that one must still pass their test
     ///   before an old one stops.
+    /// - Parameter unproven: further services that this batch leaves as they are.
     /// - Throws: `PlacementErrors`.
     package func nextBatch(
         _ input: PlacementInput,
         broken: Set<ContainerID> = [],
-        isFirst: Bool = false
+        isFirst: Bool = false,
+        waitingFor unproven: Set<String> = []
     ) throws -> DesiredApp {
-        let untested = rollout.map { $0.untested.subtracting($0.slots).filter { assignment[$0] != nil } } ?? []
-        let waiting = isFirst ? Set(untested.map(\.service)) : []
+        let untested: Set<ContainerID> = untestedReplicas.filter { assignment[$0] != nil }
+        let waiting: Set<String> = unproven.union(isFirst ? untested.map(\.service) : [])
         do {
             return try nextBatch(input, broken, waiting, addsReplicas: true)
         } catch is PlacementErrors {
@@ -355,7 +368,7 @@ extension DesiredApp {
     /// Chooses nodes for the replicas of the services being updated. Replicas that are not updated yet stay on their nodes.
     ///
     /// - Parameter numbers: the replica numbers that exist after the batch, by service.
-    private func placement(of numbers: [String: [Int]], _ input: PlacementInput) throws -> Assignment {
+    func placement(of numbers: [String: [Int]], _ input: PlacementInput) throws -> Assignment {
         var changing = app
         changing.services = app.services.compactMap { service in
             guard let count = numbers[service.name]?.count else { return nil }
@@ -444,15 +457,11 @@ extension RolloutBatch {
     /// The service's replica numbers after the batch. New replicas get the lowest free numbers.
     fileprivate func numbers(of slots: [ContainerID]) -> [Int] {
         let taken = Set(slots.map(\.replica))
-        var numbers = taken.subtracting(removed.map(\.replica))
-        var (next, missing) = (0, added)
-        while missing > 0 {
-            if !taken.contains(next) {
-                numbers.insert(next)
-                missing -= 1
-            }
-            next += 1
-        }
-        return numbers.sorted()
+        return taken.subtracting(removed.map(\.replica)).union(Self.freeNumbers(added, besides: taken)).sorted()
+    }
+
+    /// The lowest replica numbers that are not taken, in order.
+    static func freeNumbers(_ count: Int, besides taken: Set<Int>) -> [Int] {
+        Array((0..<taken.count + count).filter { !taken.contains($0) }.prefix(count))
     }
 }

@@ -9,6 +9,8 @@ import StellarCore
 ///     1 old   1 old   1 old   1 new   1 new
 ///     2 old   2 old   2 new   2 new   2 new
 ///             3 new   3 new   3 new   3 new
+///
+/// A ``GrownBatch`` takes its place if the service does not state `max_parallel`, and the nodes have room.
 struct RolloutBatch: Sendable, Hashable {
     /// All replicas of a service, by state.
     struct Replicas: Sendable, Hashable {
@@ -23,6 +25,8 @@ struct RolloutBatch: Sendable, Hashable {
         var hasNodeInTrouble = false
         /// Updated replicas whose nodes have become unreachable, and that other nodes could run.
         var lost: [ContainerID] = []
+
+        var count: Int { new.count + old.count + unavailable.count }
     }
 
     /// Old replicas that are replaced in place, keeping their numbers.
@@ -41,7 +45,7 @@ struct RolloutBatch: Sendable, Hashable {
         var replicas = replicas
         replicas.new.removeAll(where: givenUp.contains)
         let most = service.update.maxParallel
-        let surplus = replicas.new.count + old.count + unavailable.count - service.replicas
+        let surplus = replicas.count - service.replicas
         if old.isEmpty, replicas.new.isEmpty, startsFirst, service.replicas > 0 {
             // All old replicas are on unavailable nodes. Start new replicas elsewhere, so that the rollout cannot succeed
             // without running the new revision.

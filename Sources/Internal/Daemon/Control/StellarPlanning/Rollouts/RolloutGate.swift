@@ -135,6 +135,15 @@ package struct RolloutGate: Sendable {
         return starts.map { $0 + UpdatePolicy.defaultMinHealthyTime }.filter { now < $0 }.max()
     }
 
+    /// When the first of these replicas will have been watched, for each service that has none yet whose watch has ended. A
+    /// service that others are waiting for is left out.
+    package func firstWatchEnds(of replicas: [Replica], now: Instant) -> [String: Instant] {
+        Dictionary(grouping: replicas, by: \.id.service).compactMapValues { (group: [Replica]) -> Instant? in
+            let ends: [Instant] = group.compactMap { $0.isHurried ? nil : watchEnd(of: [$0], now: now) }
+            return ends.count == group.count ? ends.min() : nil
+        }
+    }
+
     /// The progress message of a replica that is not ready. The time is rounded up, so that the message rarely changes.
     package func waitMessage(for replica: Replica, now: Instant) -> String {
         var deadline = lastProgress + replica.service.update.progressDeadline

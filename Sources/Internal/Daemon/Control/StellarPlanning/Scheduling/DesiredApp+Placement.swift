@@ -30,6 +30,12 @@ extension DesiredApp {
         return next
     }
 
+    /// Whether a service runs on a node, or the app file and the app's ``group`` allow it to.
+    package func mayRun(_ service: Service, on node: Node) -> Bool {
+        !Placement.candidates(for: service, among: [node], in: group).isEmpty
+            || ids(on: node.id).contains { $0.service == service.name }
+    }
+
     /// The services that have one replica, including jobs.
     package var singleServices: [Service] { app.services.filter { $0.replicas == 1 && !$0.isGlobal } }
 
@@ -42,7 +48,7 @@ extension DesiredApp {
     /// The state in which the replicas that are tied to these volumes have followed them to a node.
     package func moving(_ volumes: [VolumeID], to node: String) -> DesiredApp {
         var next = self
-        for (id, _) in assignment.entries where volumes.contains(where: { app.isVolume($0, tiedTo: id) }) {
+        for (id, _) in assignment.entries where !app.volumes(tiedTo: id, among: volumes).isEmpty {
             next.assignment[id] = node
         }
         return next

@@ -111,7 +111,7 @@ package struct ReschedulePlanner {
         for (name, replicas) in Dictionary(grouping: independent, by: \.slot.service).sorted(by: {
             $0.key < $1.key
         }) {
-            guard let service = next.app.service(named: name) ?? next.placed.service(of: replicas[0].slot) else {
+            guard let service = next.app.service(named: name) ?? next.replica(replicas[0].slot)?.service else {
                 continue
             }
             replaceLost(replicas, of: service, in: &next)
@@ -145,7 +145,7 @@ package struct ReschedulePlanner {
             app.moves[id] = nil
             return
         }
-        if move.runsOn == .both, app.placed.service(of: id)?.runsOnce == true {
+        if move.runsOn == .both, app.replica(id)?.declared.runsOnce == true {
             // The service was changed to `"availability": "once"` during the move. Stop running the replica on both nodes,
             // because each node would wait for the other node's lease.
             app.moves[id]?.runsOn = move.reason == .lost ? .target : .neither
@@ -205,7 +205,7 @@ package struct ReschedulePlanner {
     private func waitsForLease(_ id: ContainerID, from source: String, in app: DesiredApp) -> Bool {
         // Use the spec that this replica runs, not the app's newest spec: during a rollout, the old spec may have a longer
         // lease.
-        guard let service = app.placed.service(of: id), service.runsOnce else { return false }
+        guard let service = app.replica(id)?.declared, service.runsOnce else { return false }
         if input.responding.contains(source), !replica(id, source).contains(.gone) { return true }
         return condition(source).absence.map { $0 < service.leaseTerm + Self.startFailureTimeout } ?? false
     }
@@ -238,7 +238,7 @@ package struct ReschedulePlanner {
         var lost: [ContainerID] = []
         for (id, node) in replicas where condition(node).isLost(after: service.lostAfter) {
             // A replica must run where its data is, even if that node has been removed. Only an operator can give it up.
-            guard service.reasonToStay == nil, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
+            guard service.reasonToStay == nil, app.replica(id)?.declared.volumes.isEmpty ?? true else { continue }
             if let move = app.moves[id], condition(move.from).absence == nil {
                 app.endMove(of: id, on: move.from)
             } else {
@@ -313,6 +313,17 @@ extension PlacementInput {
 }
 
 extension DesiredApp {
+    /// The input for placing only some services, in which the app's other replicas count as load.
+    func input(placing services: Set<String>, _ input: PlacementInput) -> PlacementInput {
+        let app: App = app
+        var input: PlacementInput = input
+        for (id, node) in assignment.entries where !services.contains(id.service) {
+            if let other = app.service(named: id.service) { input.load?[node, default: NodeLoad()].add(other) }
+        }
+        input.before = nil
+        return input
+    }
+
     /// Finds new nodes for some replicas of a service, while the others stay. Replicas that fit nowhere are left out.
     package func nodes(
         for ids: some Collection<ContainerID>,
@@ -320,17 +331,10 @@ extension DesiredApp {
         _ input: PlacementInput
     ) -> [ContainerID: String] {
         guard !ids.isEmpty else { return [:] }
-        var input = input
+        let input: PlacementInput = self.input(placing: [service.name], input)
         var kept = Assignment()
         var chosen: [ContainerID: String] = [:]
-        for (id, node) in assignment.entries where !ids.contains(id) {
-            if id.service == service.name {
-                kept[id] = node
-            } else if let other = app.service(named: id.service) {
-                input.load?[node, default: NodeLoad()].add(other)
-            }
-        }
-        input.before = nil
+        for (id, node) in assignment.entries where id.service == service.name && !ids.contains(id) { kept[id] = node }
         let single = App(name: app.name, services: [service])
         // Place the replicas one at a time, so that some still get a node if the cluster has no room for all of them.
         for id in ids.sorted() {

@@ -24,21 +24,30 @@ extension DesiredApp {
         let users = Set(app.services(using: volume).map(\.name))
         guard !users.isEmpty else { return [] }
         return app.services.filter {
-            users.contains($0.name) || !app.dependencies(of: $0.name).isDisjoint(with: users)
-                || !$0.deployRuns.isEmpty && $0.dependsOn.isEmpty
+            if users.contains($0.name) { return true }
+            return $0.dependsOn.isEmpty
+                ? !$0.deployRuns.isEmpty : !app.dependencies(of: $0.name).isDisjoint(with: users)
         }
     }
 
     /// The steps that this release needs in a volume, each with the service whose deploy performs it.
     private func steps(neededIn volume: VolumeID) -> [(service: String, step: StepLog.Step)] {
         let dependent: Set<String> = Set(services(dependingOn: volume).map(\.name))
-        return steps(of: release, in: volume).filter { dependent.contains($0.service) }
+        return steps(of: release, in: volume) { dependent.contains($0.name) }
     }
 
-    /// The steps of all of a release's services, and the volume's seed.
-    private func steps(of release: Release, in volume: VolumeID) -> [(service: String, step: StepLog.Step)] {
+    /// The steps of a release's services, and the volume's seed.
+    ///
+    /// - Parameter isIncluded: Selects the services before their images are pinned, which is slow in a large app.
+    private func steps(
+        of release: Release,
+        in volume: VolumeID,
+        where isIncluded: (Service) -> Bool = { _ in true }
+    ) -> [(service: String, step: StepLog.Step)] {
+        var app: App = spec(of: release)
+        app.services = app.services.filter(isIncluded)
         let generation: StepLog.Generation = .init(createdAt: createdAt, parent: release.parent?.number ?? 0)
-        return spec(of: release).pinned(to: release.images).services.flatMap { service in
+        return app.pinned(to: release.images).services.flatMap { service in
             [service.step, service.seedStep(in: volume)].compactMap(\.self).map {
                 (service.name, StepLog.Step(hash: $0.hash, generation: generation, origin: $0.origin))
             }
@@ -91,22 +100,14 @@ extension DesiredApp {
         steps(neededIn: status.volume).contains { status.steps?.isAhead(of: $0.step) == true }
     }
 
-    /// The services whose steps must not run again, because newer code has migrated the data since.
-    func outgrownServices(in volumes: [VolumeStatus]) -> Set<String> {
-        let outgrown: [String] = volumes.map(inspecting).flatMap { status in
-            steps(neededIn: status.volume).filter { status.steps?.hasOutgrown($0.step) == true }.map(\.service)
+    /// The services of this release that need a step in one of the volumes, for which that volume's log passes a test.
+    func services(withStepsIn volumes: [VolumeStatus], where test: (StepLog, StepLog.Step) -> Bool) -> Set<String> {
+        var found: Set<String> = []
+        for status in volumes {
+            guard let log = status.steps else { continue }
+            for (service, step) in steps(neededIn: status.volume) where test(log, step) { found.insert(service) }
         }
-        return Set(outgrown)
-    }
-
-    /// The services of this release whose steps have run on the data, and then those of a newer version.
-    ///
-    /// Unlike ``outgrownServices(in:)``, this also knows old code that comes as a new deploy.
-    func replacedServices(in volumes: [VolumeStatus]) -> Set<String> {
-        let replaced: [String] = volumes.flatMap { status in
-            steps(neededIn: status.volume).filter { status.steps?.hasReplaced($0.step) == true }.map(\.service)
-        }
-        return Set(replaced)
+        return found
     }
 
     /// Whether the data lacks project files, which only a deploy can bring.

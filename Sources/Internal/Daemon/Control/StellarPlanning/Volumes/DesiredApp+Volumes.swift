@@ -4,9 +4,8 @@ extension DesiredApp {
     /// The replicas that mount volumes, with those volumes, sorted by replica.
     package var volumeUsers: [(replica: ContainerID, volumes: [VolumeID])] {
         guard specs.contains(where: { $0.services.contains { !$0.volumes.isEmpty } }) else { return [] }
-        let placed = placed
         return assignment.entries.compactMap { id, _ in
-            var volumes = placed.service(of: id)?.volumeIDs(of: id) ?? []
+            var volumes = replica(id)?.declared.volumeIDs(of: id) ?? []
             // A `pre_start` step mounts the volumes of the new revision while the replica still runs the old one.
             if rollout?.stages[id.service]?.run?.replica == id {
                 volumes = Set(volumes + (app.service(named: id.service)?.volumeIDs(of: id) ?? [])).sorted()
@@ -41,7 +40,7 @@ extension DesiredApp {
     package func volumes(tiedTo volume: VolumeID) -> [VolumeID] {
         guard let service = app.services(using: volume).first else { return [volume] }
         let replica = volume.replica ?? ContainerID(app: app.name, service: service.name, replica: 0)
-        return volumes.volumes.filter { volumes.exists($0) && app.isVolume($0, tiedTo: replica) }
+        return app.volumes(tiedTo: replica, among: volumes.volumes).filter(volumes.exists)
     }
 
     /// The replicas without volumes that a host path ties to `replica`. During a rollout, the batches move them.
@@ -98,7 +97,7 @@ extension DesiredApp {
         guard let service = app.service(named: replica.service) else { return nil }
         let isShared = !app.servicesSharingNode(with: service).isEmpty
         let tied =
-            isShared ? volumes.volumes.filter { app.isVolume($0, tiedTo: replica) } : service.volumeIDs(of: replica)
+            isShared ? app.volumes(tiedTo: replica, among: volumes.volumes) : service.volumeIDs(of: replica)
         return tied.lazy.compactMap { volumes.primary(of: $0)?.node }.first
     }
 
@@ -111,13 +110,15 @@ extension DesiredApp {
     package mutating func addImageVolumes(_ declared: [String: [String]], previous: App? = nil) {
         let known = imageVolumes.merging(declared) { _, new in new }
         imageVolumes = [:]
+        var changed: App = app
         for (index, service) in pinned.services.enumerated() {
             imageVolumes[service.image] = known[service.image]
             let earlier = (service.volumes + (previous?.service(named: service.name)?.volumes ?? [])).filter(
                 \.isOfImage
             )
-            app.services[index].setImageVolumes(known[service.image] ?? earlier.map(\.destination))
+            changed.services[index].setImageVolumes(known[service.image] ?? earlier.map(\.destination))
         }
+        app = changed
     }
 
     /// Hints for the user, one for each volume that an image declares but the app file does not name.

@@ -1,3 +1,5 @@
+package import StellarCore
+
 /// The migrations and other steps that have run on a volume's data. It is stored, copied and backed up with that data.
 package struct StepLog: Sendable, Hashable, Codable {
     /// The job or the `pre_start` steps of one version of a service, or one version of the project's files in a volume.
@@ -37,11 +39,21 @@ package struct StepLog: Sendable, Hashable, Codable {
         }
     }
 
+    /// A service that has exited with status 0, and does not restart.
+    private struct Completion: Sendable, Hashable, Codable {
+        var specification: SpecificationHash
+        /// The primary on which the service was last seen in that state.
+        var claim: String
+        var generation: UInt32
+    }
+
     /// How many steps are kept besides those that were added last. That covers the history of an app with several migrations.
     private static let limit: Int = 64
 
     /// Oldest first.
     private var steps: [Step] = []
+    /// By service.
+    @OmittedIfEmpty private var completions: [String: Completion] = [:]
 
     package init() {}
 
@@ -88,5 +100,20 @@ package struct StepLog: Sendable, Hashable, Codable {
         let added: Set<String> = Set(new.map(\.hash))
         let expired: Set<Step> = Set(steps.filter { !added.contains($0.hash) }.dropLast(Self.limit))
         steps.removeAll(where: expired.contains)
+    }
+
+    /// Records that a service has completed, or with nil, that it runs again.
+    package mutating func setCompletion(of service: String, to specification: SpecificationHash?, in claim: VolumeClaim)
+    {
+        completions[service] = specification.map {
+            Completion(specification: $0, claim: claim.id, generation: claim.generation)
+        }
+    }
+
+    /// Whether a service completed before the data got this claim, by a move, a promotion or a restore.
+    package func hasCompleted(_ service: String, as specification: SpecificationHash, before claim: VolumeClaim) -> Bool
+    {
+        guard let completion = completions[service], completion.specification == specification else { return false }
+        return completion.claim != claim.id || completion.generation != claim.generation
     }
 }

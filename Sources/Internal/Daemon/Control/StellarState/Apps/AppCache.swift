@@ -1,5 +1,6 @@
 package import Logging
 import StellarCore
+package import StellarPlanning
 import StellarStore
 package import StellarSystem
 import Synchronization

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarStore
 
 /// One entry in an app's history: a release, and what is known about its deploy.

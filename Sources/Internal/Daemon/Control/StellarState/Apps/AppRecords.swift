@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 package import StellarStore
 
 /// The store entries that hold one app's desired state, and the rules that merge them into a ``DesiredApp``.
@@ -27,6 +28,8 @@ package struct AppRecords: Sendable, Hashable {
     private var overrides: [StoreEntry] = []
     /// The rollout status of that revision that takes precedence.
     package private(set) var status: StoreEntry?
+    /// The last status of an earlier revision that has succeeded while no user was waiting. The revision may not know of it.
+    private var earlierSuccess: StoreEntry?
     /// The app's state after the most recent command that was reported to a user as successful.
     private var confirmed: StoreEntry?
     private var placements: [ContainerID: StoreEntry] = [:]
@@ -49,7 +52,7 @@ package struct AppRecords: Sendable, Hashable {
         for entry in others where entry.value != nil {
             let write = AppVersion.Write(entry)
             if let key = Tables.rollouts.key(of: entry), key.app == app {
-                if key.revision == AppVersion.Write(revision) { statuses.append((key, entry)) }
+                statuses.append((key, entry))
             } else if Tables.overrides.key(of: entry)?.parent == app {
                 overrides.append(entry)
             } else if Tables.confirmed.key(of: entry) == app {
@@ -59,7 +62,11 @@ package struct AppRecords: Sendable, Hashable {
                 placements[replica] = entry
             }
         }
-        status = statuses.max { ($0.key, AppVersion.Write($0.entry)) < ($1.key, AppVersion.Write($1.entry)) }?.entry
+        statuses.sort { ($0.key, AppVersion.Write($0.entry)) < ($1.key, AppVersion.Write($1.entry)) }
+        let command: AppVersion.Write = AppVersion.Write(revision)
+        status = statuses.last { $0.key.revision == command }?.entry
+        earlierSuccess =
+            statuses.last { $0.key.revision < command && $0.key.rank == .succeeded && $0.key.sequel == nil }?.entry
         overrides.sort { AppVersion.Write($0) < AppVersion.Write($1) }
     }
 
@@ -85,13 +92,14 @@ package struct AppRecords: Sendable, Hashable {
     /// claims are included; older ones reach the node through normal store replication.
     package var entries: [StoreEntry] {
         let newest = (claims + overrides + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
-        let states: [StoreEntry?] = [revision, status, confirmed]
+        let states: [StoreEntry?] = [revision, status, confirmed, earlierSuccess]
         return states.compactMap { $0 } + newest.prefix(Self.maximumSmallRecordsPerCall)
     }
 
     package var version: AppVersion {
         var others = claims + overrides + placements.values
         if isCorrectable, let confirmed { others.append(confirmed) }
+        if let earlierSuccess { others.append(earlierSuccess) }
         return AppVersion(
             command: statusKey.command,
             status: status.map { AppVersion.Write($0) },
@@ -103,6 +111,11 @@ package struct AppRecords: Sendable, Hashable {
                 return sum &+ hash.value
             }
         )
+    }
+
+    /// Whether a status of an earlier revision must stay, because the deploy that is in progress may start from it.
+    package func needs(_ status: StoreEntry) -> Bool {
+        status == earlierSuccess && (try? merged())?.hasReplacedUnfinished == true
     }
 
     /// Whether the rollout's outcome was reported to a user. No other rollout status can override a reported outcome.
@@ -119,16 +132,18 @@ package struct AppRecords: Sendable, Hashable {
         guard desired.name == app, desired.rollout.map({ $0.isFirstStart || $0.base != nil }) ?? true else {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
+        if desired.hasReplacedUnfinished, let finished = earlierSuccess?.value {
+            desired.start(from: try DesiredApp(decoding: finished))
+        }
         let records = try overrides.compactMap(\.value).map { try OverrideRecord(decoding: $0) }
         let placedAt = desired.apply(records, written: latest.stamp)
         let unplaced = placements.isEmpty ? [] : Set(desired.unplacedReplicas)
-        let placed = placements.isEmpty ? nil : desired.placed
         for (id, entry) in placements {
             let write = AppVersion.Write(entry)
             guard desired.placementVersions[id].map({ $0 < write }) ?? true, let value = entry.value else { continue }
             desired.placementVersions[id] = write
             let placement = try ReplicaPlacement(decoding: value)
-            guard let service = placed?.service(of: id),
+            guard let service = desired.replica(id)?.service,
                 service.isGlobal || desired.assignment[id] != nil || unplaced.contains(id),
                 placement.applies(to: service),
                 write.stamp > placedAt[id.service] ?? .zero || placement.node == desired.assignment[id]
@@ -164,8 +179,8 @@ package struct AppRecords: Sendable, Hashable {
     }
 }
 
-/// The store key of a rollout status: `APP/RANK/STAMP/ORIGIN`, and `/RANK/STAMP/ORIGIN` for a ``sequel``. A status no longer
-/// applies once the app has a later revision. Of the statuses of one revision, the greatest key wins, and then the later write.
+/// The store key of a rollout status: `APP/RANK/STAMP/ORIGIN`, and `/RANK/STAMP/ORIGIN` for a ``sequel``. A later revision
+/// voids a status, but see ``DesiredApp/start(from:)``. Of the statuses of one revision, the greatest key wins, and then the later write.
 package struct RolloutStatusKey: TableKey, Comparable {
     /// The priority of a rollout status in a merge. It is part of the store key, so that the store's last-writer-wins rule
     /// applies only between statuses of the same rank.

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarStore
 
 /// Records that an app was deleted, until it is certain that no concurrent deploy has kept the app.

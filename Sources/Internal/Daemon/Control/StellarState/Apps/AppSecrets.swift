@@ -1,5 +1,6 @@
 package import StellarCore
 package import StellarGossip
+package import StellarPlanning
 package import StellarStore
 package import StellarSystem
 
@@ -93,7 +94,8 @@ package struct AppSecrets {
         random: inout RandomSource
     ) throws(StellarError) {
         guard value(of: name, version: versions[name])?.bytes != bytes else { return }
-        try add(name, version: Self.text(random.bytes(8)), SecretValue(bytes: bytes, createdAt: now))
+        let mark: String = Secret.text(of: bytes) == Secret.withoutLineEnding(bytes) ? "" : Secret.textMark
+        try add(name, version: Self.text(random.bytes(8)) + mark, SecretValue(bytes: bytes, createdAt: now))
     }
 
     /// Generates the first value of a secret.

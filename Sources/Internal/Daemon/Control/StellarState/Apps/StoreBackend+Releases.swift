@@ -1,3 +1,4 @@
+package import StellarPlanning
 package import StellarStore
 
 extension StoreBackend {

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 import StellarStore
 
 /// A site's app that a cluster restore has left out, because the cluster had no node at that site.

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 
 /// How the most recent attempt at one kind of backup work ended.
 package struct BackupOutcome: Sendable, Hashable, Codable {

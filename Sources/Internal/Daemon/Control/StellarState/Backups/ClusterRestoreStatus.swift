@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 
 /// How far `sctl cluster init --restore` has come, so that running it again continues from there.
 package struct ClusterRestoreStatus: Sendable, Hashable, Codable {

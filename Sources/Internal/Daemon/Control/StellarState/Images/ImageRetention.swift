@@ -30,7 +30,7 @@ package struct ImageUsage: Sendable {
     }
 }
 
-/// Decides which unused images are removed. `Docs/Reference/Storage.md` describes the rules to users.
+/// Decides which unused images are removed. `Docs/Guides/Images.md` describes the rules to users.
 package enum ImageRetention: Sendable {
     /// The regular cleanup.
     case routine

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 
 /// The tags of one app that name another image in their registry than the one that the app runs.
 package struct ImageUpdates: StoredValue {

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 
 /// The image that the tag of a pushed image currently names.
 package struct PushedImage: StoredValue {

@@ -1,7 +1,8 @@
 package import StellarCore
+package import StellarPlanning
 package import StellarStore
 
-/// Receives the progress of a command, one replica at a time.
+/// Receives the progress of the replicas on a node.
 package typealias ProgressHandler = @Sendable (SlotProgress) -> Void
 
 /// The calls that the orchestrator makes to the agent of a node. They are idempotent unless noted otherwise.

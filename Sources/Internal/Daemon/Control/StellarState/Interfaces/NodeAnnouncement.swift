@@ -1,6 +1,7 @@
 import StellarAPI
 package import StellarCore
 import StellarGossip
+import StellarSystem
 import SwiftProtobuf
 
 /// Why a node that is up cannot keep the statuses of its replicas up to date.

@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 
 extension JobRun {
     package var key: NestedKey<String> { NestedKey(container.description, node) }

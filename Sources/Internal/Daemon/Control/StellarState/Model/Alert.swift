@@ -1,3 +1,5 @@
+import StellarPlanning
+
 /// A problem that the cluster has right now.
 package struct Alert: StoredValue {
     package enum Severity: String, Sendable, Hashable, Codable, CaseIterable, Comparable {

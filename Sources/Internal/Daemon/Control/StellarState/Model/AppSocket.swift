@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 
 /// The Unix socket through which an app's containers call the Stellar API.
 ///

@@ -1,3 +1,5 @@
+import StellarPlanning
+
 /// What a token of the HTTP gateway allows.
 package struct BearerToken: StoredValue {
     package enum Kind: String, Sendable, Hashable, Codable {

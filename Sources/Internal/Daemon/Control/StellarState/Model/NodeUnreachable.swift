@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 
 /// The error thrown when a call to a node's agent gets no response. The node receives the app's desired state through store
 /// replication once it is reachable again.

@@ -1,5 +1,6 @@
 package import StellarAPI
 package import StellarCore
+package import StellarPlanning
 
 /// The identity and role of the client on whose behalf an operation runs, with permission checks for apps, containers and volumes.
 ///

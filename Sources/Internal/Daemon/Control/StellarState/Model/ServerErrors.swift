@@ -1,4 +1,5 @@
 import StellarCore
+package import StellarPlanning
 
 /// How many of an app's recent requests have failed with a server error (5xx).
 package struct ServerErrors: StoredValue {

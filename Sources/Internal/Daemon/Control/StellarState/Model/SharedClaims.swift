@@ -1,5 +1,6 @@
 import StellarAPI
 package import StellarCore
+package import StellarPlanning
 
 extension Requester {
     /// Checks the host names, networks, ports and host directories that a limited login adds to an app. The app keeps those
@@ -29,7 +30,7 @@ extension Requester {
     {
         guard !apps.isEmpty else { return }
         let foreign: [DesiredApp] = all.values.filter { !covers(app: $0.app.name) }
-        if let host = ProxyRoutes.holder(of: app, among: foreign)?.host {
+        if let host = ProxyHosts.holder(of: app, among: foreign)?.host {
             throw StellarError(.alreadyExists, "host name \(host) is already used by another app; choose another name")
         }
         let objection: String? = PortTable.objection(to: app, among: foreign, front: proxyPorts)
@@ -77,7 +78,7 @@ private struct SharedClaims {
         let kept = Set(current.flatMap(\.domains))
         for host in app.domains where !kept.contains(host) {
             if host.contains("*") || IPv4Address(host) != nil { return "use the host name \(host). \(Self.deployOnce)" }
-            let wildcard = ProxyRoutes.wildcard(above: host)
+            let wildcard = ProxyPlace.wildcard(above: host)
             if foreign.contains(where: { $0.domains.contains(wildcard) }) {
                 return "use \(host), which is already served by another app. \(Self.deployOnce)"
             }
@@ -136,7 +137,7 @@ private struct SharedClaims {
             let isAllowed = (isOwn || neighbors.isEmpty) && !name.contains(".")
             // An app that has the name itself always reaches its own service.
             let isTaken = neighbors.contains { !$0.names(on: network).contains(name) && resolves(name, from: $0) }
-            let hosts = [name, ProxyRoutes.wildcard(above: name)]
+            let hosts = [name, ProxyPlace.wildcard(above: name)]
             let isServed = foreign.contains { $0.domains.contains(where: hosts.contains) }
             guard isTaken || isServed || !isAllowed else { continue }
             return

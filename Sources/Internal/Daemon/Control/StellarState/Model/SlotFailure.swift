@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 
 /// The reason why a replica is not running.
 package struct SlotFailure: DaemonError, Sendable, Hashable {

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+package import StellarPlanning
 
 extension AppCache {
     /// The nodes that may send traffic to an app's replicas, or receive theirs. A change of replicas must wait only for these.

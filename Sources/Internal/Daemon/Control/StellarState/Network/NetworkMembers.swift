@@ -1,6 +1,7 @@
 package import Logging
 package import StellarCore
 package import StellarNet
+package import StellarPlanning
 import StellarStore
 package import StellarSystem
 
@@ -109,8 +110,8 @@ package actor NetworkMembers {
             let claims = SubnetTable(store.subnetClaims).standing
             let remote = remoteContainers(in: claims, topology: topology).filter { !subnet.contains($0.key) }
             let own: [IPv4Address: NetworkAccess] = localByAddress.mapValues(\.access)
-            try await network.confine(remote.merging(own) { _, own in own }, subnets: claims.map(\.subnet))
-            try await network.setDetour(visitors.update(own, topology: topology, apps: apps))
+            try await network.firewall.confine(remote.merging(own) { _, own in own }, subnets: claims.map(\.subnet))
+            try await network.firewall.setDetour(visitors.update(own, topology: topology, apps: apps))
         }
     }
 

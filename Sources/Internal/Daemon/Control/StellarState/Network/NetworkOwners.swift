@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 
 /// The app that owns each network, according to the stored specs. A network with a freely chosen name has no owner.
 package struct NetworkOwners {

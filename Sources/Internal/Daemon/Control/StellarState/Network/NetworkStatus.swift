@@ -1,5 +1,6 @@
 package import StellarCore
 package import StellarNet
+import StellarPlanning
 import StellarStore
 
 /// The overlay network settings that other nodes need to reach a node's containers. They are kept in the store, so that

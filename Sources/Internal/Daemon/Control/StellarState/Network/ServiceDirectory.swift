@@ -1,5 +1,6 @@
 package import StellarCore
 package import StellarNet
+package import StellarPlanning
 import StellarStore
 import Synchronization
 
@@ -21,6 +22,8 @@ package struct Replica: Sendable, Hashable {
     package var isPublished = false
     /// See `Service.drainTimeout`. Set only for replicas on this node.
     package var drainTimeout: Duration?
+    /// Whether all connections to the replica end at sockets in its own network namespace. Set only for replicas on this node.
+    package var hasVisibleConnections: Bool = false
     /// The replica number. It is only set in the results of ``ServiceDirectory/serving(_:on:)``.
     package var number = 0
     /// The round trip to the replica's node, if known. The directory sets it only for serving replicas.

@@ -1,3 +1,5 @@
+import StellarPlanning
+
 /// A node's WireGuard key, ports and relays. Its IP addresses are in ``NodeAddresses``.
 package struct TunnelStatus: StoredValue {
     /// The public key, in base64.

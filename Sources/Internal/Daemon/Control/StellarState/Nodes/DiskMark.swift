@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 
 /// A point in the history of a node's disk. The node gives its marks to its peers, and puts them in its backups.
 ///

@@ -5,26 +5,21 @@ package import StellarCore
 ///
 /// Every node reads every app, to route its traffic. So a setting may be stored only when all nodes have its level.
 package enum FeatureLevel {
-    /// A service setting that the nodes below a level cannot read.
-    package struct Setting: Sendable {
-        var name: String
-        var level: UInt32
-        var isUsed: @Sendable (Service) -> Bool
-    }
-
     /// The level of version 0.6.
     static let first: UInt32 = 1
 
     /// Version 0.7 has level 2. A release that adds something that older nodes would mishandle raises it by one.
     package static let current: UInt32 = 2
 
-    /// The settings that were added after level 1.
-    package static let settings: [Setting] = [
-        Setting(name: "keep_logs (the logging driver none)", level: 2) { !$0.keepsLogs }
-    ]
+    /// The settings that were added after level 1. A member of a nested object states its level in its row.
+    package static let settings: [AddedSetting] =
+        [
+            AddedSetting(name: "keep_logs (the logging driver none)", level: 2) { !$0.keepsLogs }
+        ] + AddedSetting.nestedFields
 
     /// Explains why a node could not read an app; nil if all of them can.
-    package static func objection(to app: App, among nodes: [NodeView], settings: [Setting] = settings) -> String? {
+    package static func objection(to app: App, among nodes: [NodeView], settings: [AddedSetting] = settings) -> String?
+    {
         for service in app.services {
             for setting in settings where setting.isUsed(service) {
                 let use: String = "\(app.name).\(service.name) uses \(setting.name)"

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 
 /// An operator's changes to a node's labels, which take precedence over the labels in the node's configuration.
 package struct LabelOverrides: StoredValue {

@@ -1,4 +1,6 @@
 import StellarCore
+import StellarPlanning
+import StellarSystem
 
 /// The current IP addresses of a node's host, as the node reports them. They can change at any time.
 package struct NodeAddresses: StoredValue {

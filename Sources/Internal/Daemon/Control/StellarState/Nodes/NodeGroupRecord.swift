@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 
 /// The group that a node chose when it joined. It does not follow later changes of addresses or reachability.
 package struct NodeGroupRecord: StoredValue {
@@ -44,13 +45,5 @@ extension StoreBackend {
         if let name = label?.nonEmpty ?? get(node, from: Tables.nodeGroups)?.name { return name }
         // Without tunnels, all nodes reach each other.
         return keys(in: Tables.nodeTunnels).isEmpty ? NodeGroups.main : NodeGroups.pending
-    }
-}
-
-extension DesiredApp {
-    /// Whether a service runs on a node, or the app file and the app's ``group`` allow it to.
-    package func mayRun(_ service: Service, on node: Node) -> Bool {
-        !Placement.candidates(for: service, among: [node], in: group).isEmpty
-            || ids(on: node.id).contains { $0.service == service.name }
     }
 }

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 import StellarStore
 
 /// A node's report that it cannot run containers.

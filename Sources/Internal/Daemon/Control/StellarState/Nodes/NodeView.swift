@@ -1,5 +1,6 @@
 package import StellarAPI
 package import StellarCore
+import StellarPlanning
 import SwiftProtobuf
 
 /// This node's view of a cluster member: its gossip state, and whether a call to it failed.

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarPlanning
 
 /// Finds the domains and standby copies that depend on a node that is about to be removed.
 package struct RemovalCheck: Sendable {

@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 import StellarStore
 
 /// The site that an app's data belongs to, and the cluster's nodes as that site sees them.

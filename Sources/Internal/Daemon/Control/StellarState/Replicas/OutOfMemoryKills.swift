@@ -1,3 +1,5 @@
+import StellarPlanning
+
 /// The processes of one service that a node's kernel has killed for lack of memory.
 package struct OutOfMemoryKills: StoredValue {
     /// The kernel's counter for one run of a container.

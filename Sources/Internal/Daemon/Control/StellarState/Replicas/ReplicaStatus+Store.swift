@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 import StellarStore
 
 extension ReplicaStatus {

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 
 /// Builds a replica's DNS records: A, TXT and one SRV per endpoint under its own name, and the same without TXT under
 /// its service's name.

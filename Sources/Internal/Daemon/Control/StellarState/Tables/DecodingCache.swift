@@ -30,7 +30,8 @@ final class DecodingCache<Value: Sendable>: Sendable {
     private let generationBytes: Int
     private let generations = Mutex(Generations())
 
-    /// - Parameter bytes: The limit for the encoded size of all cached entries.
+    /// - Parameter bytes: The limit for the encoded size of all cached entries. The two newest items may exceed it, because
+    ///   the largest records gain the most.
     init(bytes: Int = 64 << 10) { generationBytes = bytes / 2 }
 
     /// - Parameter decode: Must depend on nothing but `entries`.
@@ -41,7 +42,6 @@ final class DecodingCache<Value: Sendable>: Sendable {
         }
         let item = Item(try decode(), from: entries)
         let bytes = entries.reduce(0) { $0 + ($1.value?.count ?? 0) + Self.entryOverhead }
-        guard bytes <= generationBytes else { return item.value }
         generations.withLock {
             if $0.recentBytes + bytes > generationBytes { $0 = Generations(older: $0.recent) }
             $0.recent[key] = item

@@ -1,3 +1,4 @@
+import StellarPlanning
 import SwiftProtobuf
 
 /// Converts the values of a ``Table`` to and from bytes.

@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarCore
 import StellarNet
+package import StellarPlanning
 package import StellarStore
 
 /// Every kind of record in the replicated store.

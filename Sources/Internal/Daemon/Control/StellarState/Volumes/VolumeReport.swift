@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 import StellarStore
 
 /// The state of one volume in the cluster, with explanations for `sctl ps`, `why`, `volumes list` and `cluster health`.

@@ -1,4 +1,5 @@
 package import StellarCore
+package import StellarPlanning
 
 /// Asks a node to do something with the volumes on its disk.
 package struct VolumeRequest: StoredValue {
@@ -19,8 +20,8 @@ package struct VolumeRequest: StoredValue {
         case confirm
         /// Replaces the volume's primary with an empty directory on the node.
         case reset
-        /// Restores an item from the node's trash as the volume's primary.
-        case undelete(item: String)
+        /// Restores an item from the node's trash as each volume's primary. Several need the feature level 2.
+        case undelete(item: String, others: [String]? = nil)
         /// Creates or updates copies on another node.
         case copy(to: String)
         /// Transfers the volumes' data to another node, which then holds their primaries.
@@ -32,6 +33,9 @@ package struct VolumeRequest: StoredValue {
         case prepare(VolumeTransfer)
         /// Replaces the node's copies with the staged data.
         case commit(VolumeTransfer)
+        /// Ends a transfer that sent nothing: the node's copies get their new statuses, and keep their data. Each status names
+        /// that data in ``VolumeStatus/snapshot``. It is only sent to a node that has reported the digest of its copies.
+        case renew(VolumeTransfer)
         case discard(token: String)
         /// Completes a move: the node turns its copies into primaries, as the claims in ``VolumeRequest/known`` specify.
         case accept
@@ -47,7 +51,7 @@ package struct VolumeRequest: StoredValue {
         /// Whether the action is a step between nodes, which users may not request directly.
         package var isInternal: Bool {
             switch self {
-            case .prepare, .commit, .discard, .accept, .inspect, .findWrites, .record, .add: true
+            case .prepare, .commit, .renew, .discard, .accept, .inspect, .findWrites, .record, .add: true
             case .create, .delete, .purge, .rename, .promote, .confirm, .reset, .undelete, .copy, .move: false
             }
         }
@@ -78,9 +82,11 @@ package struct VolumeRequest: StoredValue {
         case .rename(let target):
             named.append(target)
             isValid = isValid && volumes.count == 1
-        case .undelete(let item): isValid = isValid && volumes.count == 1 && VolumeTransfer.isToken(item)
+        case .undelete(let item, let others):
+            let items: [String] = [item] + (others ?? [])
+            isValid = isValid && volumes.count == items.count && items.allSatisfy(VolumeTransfer.isToken)
         case .discard(let token): isValid = isValid && VolumeTransfer.isToken(token)
-        case .prepare(let transfer), .commit(let transfer):
+        case .prepare(let transfer), .commit(let transfer), .renew(let transfer):
             isValid =
                 isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
                 && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }

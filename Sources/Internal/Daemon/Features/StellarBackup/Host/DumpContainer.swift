@@ -2,6 +2,7 @@ import NIOCore
 import StellarCore
 import StellarHost
 import StellarOrchestrator
+import StellarPlanning
 import StellarRuntime
 import StellarState
 import StellarSystem

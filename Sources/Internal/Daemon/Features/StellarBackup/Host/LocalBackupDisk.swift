@@ -1,6 +1,6 @@
 import NIOCore
 import StellarCore
-import StellarState
+import StellarPlanning
 import StellarSystem
 import StellarVolumes
 import SystemPackage
@@ -16,10 +16,11 @@ struct LocalBackupDisk: BackupDisk {
     func save(
         _ statuses: [VolumeStatus],
         for task: SaveVolumes,
+        after gate: CaptureGate?,
         in session: BackupSession
     ) async throws -> [SavedVolume] {
         try await VolumeCapture.with(task.volumes, in: folders, purpose: .backup, excluding: task.excluded) {
-            let saver: VolumeSaver = VolumeSaver(task: task, folders: folders, session: session)
+            let saver: VolumeSaver = VolumeSaver(task: task, folders: folders, session: session, gate: gate)
             return task.saved(statuses, as: try await saver.save(statuses, with: $0))
         }
     }

@@ -4,7 +4,6 @@ import NIOCore
 import StellarCore
 import StellarHost
 import StellarRuntime
-import StellarState
 import StellarSystem
 import SystemPackage
 

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarVolumes
@@ -22,6 +23,7 @@ struct VolumeSaver {
     var task: SaveVolumes
     var folders: VolumeFolders
     var session: BackupSession
+    var gate: CaptureGate?
     var hostPaths: HostPaths?
 
     func save(_ statuses: [VolumeStatus], with capture: VolumeCapture) async throws -> [VolumeID: SnapshotSummary] {
@@ -29,9 +31,14 @@ struct VolumeSaver {
         let volumes: [VolumeID] = statuses.map(\.volume) + (hostPaths?.trees.keys.sorted() ?? [])
         var firstPasses: [SnapshotSummary] = []
         for volume in volumes {
-            firstPasses.append(try await saveLive(volume, titled: capture.title(of: volume)))
+            if let earlier = task.earlierSnapshot(of: volume, matching: await capture.fingerprint(of: volume)) {
+                firstPasses.append(earlier)
+            } else {
+                firstPasses.append(try await saveLive(volume, titled: capture.title(of: volume)))
+            }
             try await keeper.checkUnmoved(statuses)
         }
+        try await gate?.wait()
         if try await capture.findChanges() {
             session.step("Capturing the changes to \(capture.title(of: volumes[0]))")
             try await keeper.complete(capture, of: statuses, and: hostPaths?.captured)
@@ -46,6 +53,7 @@ struct VolumeSaver {
                 throw StellarError(.dataLoss, "cannot read all files of \(capture.title(of: volume)): \(reason)")
             }
             try? first.snapshot.write(toFile: parentFile(of: volume), atomically: false, encoding: .utf8)
+            summary.fingerprint = await capture.fingerprint(of: volume)
             saved[volume] = summary
         }
         return saved

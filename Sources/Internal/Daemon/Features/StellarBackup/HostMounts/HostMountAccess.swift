@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarHost
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem

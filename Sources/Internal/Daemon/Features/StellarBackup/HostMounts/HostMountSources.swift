@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// Decides which node's saved copy of a host path each node gets.
 struct HostMountSources {

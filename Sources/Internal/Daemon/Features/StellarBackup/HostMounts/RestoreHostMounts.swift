@@ -1,6 +1,5 @@
 import StellarAgent
 import StellarCore
-import StellarState
 import StellarSystem
 import StellarVolumes
 

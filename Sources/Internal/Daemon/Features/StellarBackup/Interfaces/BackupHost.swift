@@ -1,5 +1,6 @@
 package import NIOCore
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 
 /// This node's programs, disk and containers, as backups and restores use them.
@@ -16,10 +17,11 @@ package protocol BackupHost: Sendable {
 
 /// Copies data between this node's volumes directory and a repository. A token names a staging area.
 package protocol BackupDisk: Sendable {
-    /// Saves the task's volumes as they were at one instant.
+    /// Saves the task's volumes as they were at one instant. With a gate, that instant is after the gate has opened.
     func save(
         _ statuses: [VolumeStatus],
         for task: SaveVolumes,
+        after gate: CaptureGate?,
         in session: BackupSession
     ) async throws -> [SavedVolume]
 

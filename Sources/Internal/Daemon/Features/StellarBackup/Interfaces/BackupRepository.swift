@@ -8,13 +8,15 @@ package protocol BackupRepository: Sendable {
     typealias Sink = @Sendable (ByteBuffer) async throws -> Void
     typealias Snapshot = RepositorySnapshot
     typealias Summary = SnapshotSummary
+    typealias Listing = (snapshots: [RepositorySnapshot], hasDamage: Bool)
 
     var location: BackupLocation { get }
 
     func id() async throws -> String?
     func create() async throws
     func testWriting() async throws
-    func listing() async throws -> (snapshots: [Snapshot], hasDamage: Bool)
+    func listing() async throws -> Listing
+    func listingForWriter() async throws -> Listing
     func save(
         directories: [String: String],
         tags: [String],
@@ -38,6 +40,8 @@ package protocol BackupRepository: Sendable {
     func forget(_ snapshots: [String], prune: Bool) async throws
     func check(part: Int, of count: Int, progress: @escaping Progress) async throws
     func removeStaleLocks() async throws
+    @discardableResult
+    func removeOwnLocks() async throws -> Bool
 }
 
 extension BackupRepository {
@@ -59,7 +63,7 @@ package struct RepositorySnapshot: Sendable, Hashable {
     }
 }
 
-/// Describes a snapshot that has just been saved.
+/// Describes a snapshot that has been saved.
 package struct SnapshotSummary: Sendable {
     /// The id, or with old versions of restic its first 8 digits.
     package var snapshot: String
@@ -68,6 +72,8 @@ package struct SnapshotSummary: Sendable {
     var filesNew, filesUnmodified: Int
     /// Why some files could not be read (exit status 3); nil if all were.
     var unreadable: String?
+    /// See ``SavedVolume/fingerprint``.
+    package var fingerprint: Int?
 }
 
 extension SnapshotSummary {

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarState
 import StellarStore

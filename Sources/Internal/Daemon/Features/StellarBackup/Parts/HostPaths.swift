@@ -2,6 +2,7 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 

@@ -1,5 +1,6 @@
 package import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarSystem
 

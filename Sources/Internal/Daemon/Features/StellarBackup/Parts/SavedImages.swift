@@ -1,6 +1,7 @@
 import StellarCore
 import StellarHost
 import StellarPeers
+import StellarPlanning
 import StellarRuntime
 import StellarState
 import StellarSystem

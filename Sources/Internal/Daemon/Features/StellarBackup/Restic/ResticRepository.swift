@@ -19,6 +19,9 @@ struct ResticRepository: BackupRepository {
         var filesNew, filesUnmodified: Int?
     }
 
+    private typealias Outcome = (output: Data, end: ResticRunner.End)
+
+    private static let listArguments: [String] = ["snapshots", "--json"]
     /// The host of all snapshots, so that a volume's history continues when it moves.
     private static let host = "stellar"
     /// Keeps the command line well below the kernel's limit.
@@ -67,19 +70,22 @@ struct ResticRepository: BackupRepository {
     func create() async throws { try await run(ResticCommand(arguments: ["init"], access: .create)) }
 
     /// Checks that this node can write and delete, by taking a lock.
-    func testWriting() async throws {
-        let end = try await retryingStaleLocks {
-            try await run(
-                ResticCommand(arguments: ["list", "keys"], access: .write, stallLimit: ResticMonitor.openingLimit)
-            ).end
-        }
-        if end.hasLeftLock { throw end.monitor.failure }
-    }
+    func testWriting() async throws { try await runWithLock(["list", "keys"]) }
 
     /// Lists the snapshots, and says whether a damaged one was left out.
-    func listing() async throws -> (snapshots: [Snapshot], hasDamage: Bool) {
-        let command = ResticCommand(arguments: ["snapshots", "--json"], stallLimit: ResticMonitor.openingLimit)
-        let (output, end) = try await run(command)
+    func listing() async throws -> Listing {
+        let command: ResticCommand = ResticCommand(
+            arguments: Self.listArguments,
+            stallLimit: ResticMonitor.openingLimit
+        )
+        return try Self.listing(from: await run(command))
+    }
+
+    /// Does the work of ``testWriting()`` and ``listing()`` with one start of restic.
+    func listingForWriter() async throws -> Listing { try Self.listing(from: await runWithLock(Self.listArguments)) }
+
+    private static func listing(from outcome: Outcome) throws -> Listing {
+        let (output, end): Outcome = outcome
         if end.monitor.hasIgnoredErrors, end.monitor.failure.code != .dataLoss { throw end.monitor.failure }
         let snapshots: [Snapshot] = try (Self.decode([Message]?.self, from: output) ?? []).map { message in
             let time = try? Google_Protobuf_Timestamp(jsonString: "\"\(message.time ?? "")\"")
@@ -203,9 +209,9 @@ struct ResticRepository: BackupRepository {
         }
     }
 
-    /// Returns whether restic had to run.
+    /// Like ``removeStaleLocks()``, but starts restic only if a process of this node may have left a lock. Returns whether it did.
     @discardableResult
-    private func removeOwnLocks() async throws -> Bool {
+    func removeOwnLocks() async throws -> Bool {
         var done: Set<String> = []
         while let owner = runner.workspace.claimDeadOwner() {
             var mayHaveLock = true
@@ -272,9 +278,22 @@ struct ResticRepository: BackupRepository {
         return min(disk, .max / Self.maximumExpansion) * Self.maximumExpansion
     }
 
+    /// Runs a short command that must succeed in taking a lock, and in deleting it.
+    @discardableResult
+    private func runWithLock(_ arguments: [String]) async throws -> Outcome {
+        let command: ResticCommand = ResticCommand(
+            arguments: arguments,
+            access: .write,
+            stallLimit: ResticMonitor.openingLimit
+        )
+        let outcome: Outcome = try await retryingStaleLocks { try await run(command) }
+        if outcome.end.hasLeftLock { throw outcome.end.monitor.failure }
+        return outcome
+    }
+
     /// Runs a command that must succeed.
     @discardableResult
-    private func run(_ command: ResticCommand) async throws -> (output: Data, end: ResticRunner.End) {
+    private func run(_ command: ResticCommand) async throws -> Outcome {
         var output = Data()
         let end = try await runner.run(command) { bytes in
             if output.count < BackupCatalog.maximumListingSize { output.append(contentsOf: bytes.readableBytesView) }

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarSystem
 import SwiftProtobuf
@@ -13,7 +14,7 @@ extension AppRestore {
         summary.time.seconds = backup?.time ?? 0
         summary.volumes = plan.parts.flatMap { node, part in part.volumes.map { describe($0, of: part, on: node) } }
             .sorted { $0.name < $1.name }
-        let running = Set(current?.placed.assignment.entries.map(\.slot.service) ?? [])
+        let running = Set(current?.activeAssignment.entries.map(\.slot.service) ?? [])
         summary.stopping = (plan.definition == nil ? running.intersection(affectedServices) : running).sorted()
             .map { "\(plan.name).\($0)" }
         summary.changes = await serviceChanges + secretChanges + placementChanges() + hostMounts.changes

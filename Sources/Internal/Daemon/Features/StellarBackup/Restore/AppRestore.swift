@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem
@@ -8,7 +9,7 @@ import SwiftProtobuf
 
 /// Checks and carries out a ``RestorePlan``.
 ///
-///     download ─▶ back up ─▶ hold the services ─▶ back up the last writes ─▶ replace the volumes ─▶ load the dumps ─▶ start and watch
+///     download and back up ─▶ hold the services ─▶ back up the last writes ─▶ replace the volumes ─▶ load the dumps ─▶ start and watch
 ///
 /// Nothing changes before the hold. The hold is stored with the app, so no crash lets a service start on partial data.
 struct AppRestore: Sendable {
@@ -53,6 +54,8 @@ struct AppRestore: Sendable {
     var apps: Orchestrator { session.context.apps }
     var store: any StoreBackend { apps.context.store }
     var catalog: VolumeCatalog { apps.context.cache.volumeCatalog(of: plan.name) }
+    /// The volumes that an unfinished restore has emptied for a dump. Only a backup that has them all can be restored.
+    private var emptiedVolumes: Set<VolumeID> { Set(AppVolumes(of: plan.name, in: store).awaitingDumps) }
     var isVolumeCopy: Bool { kind == .volumeCopy }
     var isCopy: Bool { kind == .appCopy || isVolumeCopy }
     /// Whether this returns to a time when the app was not deployed.
@@ -74,9 +77,7 @@ struct AppRestore: Sendable {
         if plan.definition == nil, let moved = movedApp, moved.assignment != current?.assignment {
             try await apps.checkRestore(of: moved)
         }
-        if current?.restore != nil, !isCopy,
-            let empty = Set(store.volumesAwaitingDumps(of: plan.name)).subtracting(plan.volumes).min()
-        {
+        if current?.restore != nil, !isCopy, let empty = emptiedVolumes.subtracting(plan.volumes).min() {
             throw StellarError(
                 .failedPrecondition,
                 "an unfinished restore has emptied volume \(empty), and this backup lacks it. Restore a backup that has "
@@ -191,10 +192,13 @@ struct AppRestore: Sendable {
         do {
             let roomy = Set(plan.parts.keys).subtracting(erasing)
             let previous = try await unchanged {
-                try await perform(.download, on: roomy)
+                var headStart: UndoHeadStart? = await UndoHeadStart(of: self, onOneOf: roomy)
+                try await perform(.download, on: roomy.filter { $0 != headStart?.node })
                 try await performOnHostMounts(.download)
                 try await perform(.verify, on: erasing)
-                let previous = try await UndoBackup(before: self)
+                // This comes last, so that the current state is captured only once all downloads have succeeded.
+                try await headStart?.downloadAndSave()
+                let previous = try await UndoBackup(before: self, continuing: headStart)
                 try await perform(.check, on: roomy)
                 return previous
             }
@@ -224,6 +228,8 @@ struct AppRestore: Sendable {
                 ". To go back to the state before the restore: \(Remedy("backups", "restore", plan.name, "--at", $0))"
             } ?? ""
         try await write(saved?.missingRecords(as: plan.name, withHistory: current == nil && !isCopy, in: store) ?? [])
+        var emptied: Set<VolumeID> = emptiedVolumes
+        var recoverable: Set<VolumeID> = previous?.volumes ?? []
         do {
             if current != nil, !hold.services.isEmpty {
                 session.step(
@@ -231,18 +237,20 @@ struct AppRestore: Sendable {
                 )
             }
             if holdsApp { try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: nil)) }
-            if let previous, current != nil { try await saveLastWrites(in: previous) }
+            if let previous, current != nil { recoverable = try await saveLastWrites(in: previous).volumes }
             try await write(saved?.currentSecrets(as: plan.name) ?? [])
             try await performOnHostMounts(.fill)
             if hold.hostPaths != hostMounts.names(isFilled: true) {
                 hold.hostPaths = hostMounts.names(isFilled: true)
                 try await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
             }
+            // The store may not learn of these from a node that fails.
+            emptied.formUnion(plan.volumesAwaitingDumps)
             try await install()
             try await loadDumps(hold)
         } catch {
             try? await apply(RestoreStep(definition: plan.definition, hold: hold, continuing: plan.attempt))
-            throw unfinished(because: StellarError(of: error), advice: advice)
+            throw unfinished(because: StellarError(of: error), advice: emptied.isSubset(of: recoverable) ? advice : "")
         }
         do {
             // An undo also restores the earlier `undoBackup`, so that the next undo goes further back.
@@ -260,15 +268,16 @@ struct AppRestore: Sendable {
     }
 
     /// If this fails, going on is better than leaving the app stopped, as long as only the last writes depend on the trash.
-    private func saveLastWrites(in previous: UndoBackup) async throws {
+    private func saveLastWrites(in previous: UndoBackup) async throws -> UndoBackup {
         do {
             try await perform(.waitUntilUnused)
-            try await previous.addLastWrites()
+            return try await previous.addingLastWrites()
         } catch  where !Task.isCancelled {
             guard erasing.isEmpty, previous.hasAllVolumes else { throw UndoBackup.failure(StellarError(of: error)) }
             session.warn(
                 "backup \(previous.id) may lack the last writes, which stay in the trash for a day: \(StellarError(of: error).message)"
             )
+            return previous
         }
     }
 
@@ -355,7 +364,7 @@ struct AppRestore: Sendable {
         var request = ChangeRequest(.restore(plan.name, step), by: session.requester)
         request.watchesStartup = isWatched
         try await apps.commands.run(request) { progress in
-            if case .warning(let text)? = progress.finding { session.warn(text) }
+            if case .warning(let text) = progress { session.warn(text) }
         }
     }
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// Collects the newest data of one app for a cluster restore. Add backups from the newest to the oldest, while it wants them.

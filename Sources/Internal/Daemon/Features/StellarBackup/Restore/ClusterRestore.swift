@@ -4,6 +4,7 @@ import StellarCore
 import StellarHost
 import StellarNet
 import StellarPeers
+import StellarPlanning
 import StellarProxy
 import StellarRPC
 package import StellarState

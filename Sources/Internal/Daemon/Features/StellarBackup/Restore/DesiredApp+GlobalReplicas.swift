@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 extension DesiredApp {
     /// Lets the new replicas of global services take the numbers, and so the data, of those whose nodes are gone.

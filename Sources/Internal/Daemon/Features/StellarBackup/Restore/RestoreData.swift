@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarSystem
 
@@ -104,6 +105,11 @@ struct RestoreData: BackupTask {
             .resourceExhausted,
             "not enough disk space for the restore of \(app) on \(context.own): \(reason)"
         )
+    }
+
+    /// Whether the download would fit twice, so that a backup's temporary files are unlikely to take the room that it needs.
+    func hasRoomToSpare(_ context: BackupContext) async throws -> Bool {
+        try await context.host.disk.shortage(for: Self.sum([size, size]), without: [], staged: []) == nil
     }
 
     private func verify(in session: BackupSession) async throws {

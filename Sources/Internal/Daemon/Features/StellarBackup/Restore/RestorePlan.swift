@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -55,6 +56,11 @@ struct RestorePlan: Sendable {
     }
 
     var volumes: [VolumeID] { parts.values.flatMap(\.volumes).map(\.id).sorted() }
+
+    /// The volumes that stay marked as empty until the dumps are loaded.
+    var volumesAwaitingDumps: [VolumeID] {
+        parts.values.filter { !$0.dumps.isEmpty }.flatMap(\.volumes).filter { $0.saved == nil }.map(\.id)
+    }
 
     /// The services that get dumps, after those that they depend on.
     var dumpedServices: [String] {
@@ -298,24 +304,9 @@ struct RestorePlan: Sendable {
         }
     }
 
-    /// The settings of an app, without its rollout, its volume claims and the failure of an earlier restore.
+    /// The state that the restore starts from, with the restore commands that are deployed now.
     private func copy(of old: DesiredApp, replacing current: DesiredApp?) -> DesiredApp {
-        var desired = DesiredApp(app: App(name: name), assignment: Assignment(), createdAt: old.createdAt)
-        let release = old.earlierReleaseToRestore ?? old.release
-        desired.release = release
-        desired.release.stop?.held = []
-        if !release.heldServices.isEmpty, release.stop?.unchanged == [] { desired.release.stop = nil }
-        desired.release.app = release.app.renamed(to: name)
-        desired.release.upgradedReplicas = Dictionary(
-            uniqueKeysWithValues: release.upgradedReplicas.map { id, service in
-                (id.moved(to: name), App(name: id.app, services: [service]).renamed(to: name).services[0])
-            }
-        )
-        desired.overrides = old.overrides
-        desired.isRestricted = old.isRestricted
-        desired.imageVolumes = old.imageVolumes
-        desired.group = current?.group ?? old.group
-        desired.imagePlatforms = old.imagePlatforms
+        var desired: DesiredApp = old.copyToRestore(as: name, replacing: current)
         // A command from the deploy role must not run in an app that only admins control.
         let acceptsCommands = !desired.isAdminOnly(under: policy) || current?.isAdminOnly(under: policy) == true
         for (index, service) in desired.app.services.enumerated() {
@@ -325,9 +316,6 @@ struct RestorePlan: Sendable {
             {
                 desired.app.services[index].backup = .dump(deployed)
             }
-        }
-        for (id, node) in old.assignment.entries {
-            desired.assignment[id.moved(to: name)] = current?.assignment[id.moved(to: name)] ?? node
         }
         return desired
     }
@@ -447,23 +435,6 @@ struct RestorePlan: Sendable {
 }
 
 extension DesiredApp {
-    /// The previous release, if a deploy has yet to run its migrations, and the data still fits that release.
-    var earlierReleaseToRestore: Release? {
-        if rollout?.isPreparing == true { return rollbackTarget }
-        guard let rollout, hasPendingSteps else { return nil }
-        // Before the migrations, a service such as a database can have changed only its own data.
-        let hasUpgraded = pinned.services.contains {
-            $0.job == nil && rollout.stages[$0.name] == nil && !rollout.isChanging($0.name) && upgradesOwnData($0)
-        }
-        return hasUpgraded ? nil : rollbackTarget
-    }
-
-    /// The services whose jobs or `pre_start` steps have yet to succeed for the version that a restore brings back.
-    var servicesAwaitingSteps: Set<String> {
-        guard let rollout, earlierReleaseToRestore == nil else { return [] }
-        return Set(rollout.stages.filter { !$0.value.steps.isEmpty }.keys)
-    }
-
     /// Whether the operator has stopped or removed a service, or scaled it to zero.
     func isTurnedOff(_ service: String) -> Bool {
         override(of: service).isStopped || override(of: service).replicas == 0

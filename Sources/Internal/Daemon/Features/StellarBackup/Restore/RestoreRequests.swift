@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 import StellarSystem

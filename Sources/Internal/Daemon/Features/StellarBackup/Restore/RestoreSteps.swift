@@ -1,5 +1,6 @@
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 
 // Compares the code that a restore leaves with the data that it leaves.

@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarOrchestrator
+import StellarPlanning
 import StellarState
 import StellarStore
 
@@ -33,8 +34,9 @@ struct UndoBackup: Sendable {
     private var manifest: BackupManifest
 
     var id: String { backup.id }
+    var volumes: Set<VolumeID> { Set(manifest.volumes.map(\.status.volume)) }
     /// Whether it has some state of each volume. A busy one may have to wait for the app to stop.
-    var hasAllVolumes: Bool { Set(manifest.volumes.map(\.status.volume)).isSuperset(of: plan.volumes.values.joined()) }
+    var hasAllVolumes: Bool { volumes.isSuperset(of: plan.volumes.values.joined()) }
 
     /// Whether it has everything that the restore replaces, so that it can undo the restore.
     var isWhole: Bool { backup.missing.isEmpty }
@@ -43,14 +45,18 @@ struct UndoBackup: Sendable {
     static func gap(of volume: VolumeID) -> String { "volume \(volume), " }
 
     /// Makes the backup; nil if the restore's plan has none.
-    init?(before restore: AppRestore) async throws {
+    init?(before restore: AppRestore, continuing begun: UndoHeadStart?) async throws {
         guard case .save(let contents) = restore.undo else { return nil }
         let (context, app) = (restore.session.context, restore.plan.name)
-        session = try restore.session.atOwnLocation()
+        let own: BackupSession = try restore.session.atOwnLocation()
+        session = own
         plan = contents
+        // A setup during the download may have changed the location.
+        let headStart: UndoHeadStart? = begun?.location == own.repository.location ? begun : nil
         session.step("Backing up the current state of \(app)")
         do {
-            let (settings, catalog) = (try context.settings(), try await session.catalog())
+            let settings: BackupSettings = try context.settings()
+            let catalog: BackupCatalog = if let known = headStart?.catalog { known } else { try await own.catalog() }
             if let id = restore.current?.restore?.undoBackup {
                 if let formerURL = settings.formerURL, !catalog.backups.contains(where: { $0.id == id }) {
                     throw StellarError(.notFound, "the unfinished restore began its backup \(id) at \(formerURL)")
@@ -58,7 +64,8 @@ struct UndoBackup: Sendable {
                 backup = try catalog.backup(at: id)
                 manifest = try await session.repository.manifest(of: backup)
             } else {
-                backup = context.newBackup(of: app, series: settings.series, after: catalog)
+                let id: String = headStart?.backup ?? context.newBackupID()
+                backup = context.newBackup(id: id, of: app, series: settings.series, after: catalog)
                 manifest = BackupManifest(state: try await ClusterState(of: context))
             }
             try context.checkNoRotation(since: settings)
@@ -66,7 +73,7 @@ struct UndoBackup: Sendable {
             backup.missing += plan.gaps
             try await session.waitingForLock(
                 onWait: { restore.session.step(BackupCoordinator.waitingForDeletion) },
-                { try await saveWhileRunning(isFinal: restore.current == nil) }
+                { try await saveWhileRunning(continuing: headStart, isFinal: restore.current == nil) }
             )
         } catch  where !Task.isCancelled {
             throw Self.failure(StellarError(of: error))
@@ -80,21 +87,28 @@ struct UndoBackup: Sendable {
         )
     }
 
-    /// Saves the volumes again. Call this once nothing uses them.
-    func addLastWrites() async throws {
-        guard !plan.volumes.isEmpty else { return }
+    /// Saves the volumes that have changed again, and returns the finished backup. Call this once nothing uses them.
+    func addingLastWrites() async throws -> UndoBackup {
         var final = self
         for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) { try await final.save(volumes, on: node) }
-        try await final.saveManifest()
+        if Set(final.manifest.volumes) != Set(manifest.volumes) { try await final.saveManifest() }
+        return final
     }
 
-    private mutating func saveWhileRunning(isFinal: Bool) async throws {
+    private mutating func saveWhileRunning(continuing headStart: UndoHeadStart?, isFinal: Bool) async throws {
         if let app = backup.scope, backup.beforeRestore == app, manifest.images.isEmpty {
             // A lost image may be the reason for the restore.
             manifest.images = await session.saveImages(of: manifest.state, only: app, backup: id).saved
             await manifest.addHostMounts(of: app, backup: id, in: session)
         }
         for (node, volumes) in plan.volumes.sorted(by: { $0.key < $1.key }) {
+            if let headStart, headStart.node == node {
+                if case .tooBusy = headStart.volumes, !isFinal { continue }
+                if case .saved(let saved) = headStart.volumes {
+                    add(saved)
+                    continue
+                }
+            }
             do {
                 try await save(volumes, on: node)
             } catch  where !isFinal && StellarError(of: error).code == .resourceExhausted {
@@ -112,8 +126,13 @@ struct UndoBackup: Sendable {
     }
 
     private mutating func save(_ volumes: [VolumeID], on node: String) async throws {
-        let task = SaveVolumes(backup: id, volumes: volumes, excluded: plan.excluded)
-        for saved in try await session.perform(task, on: node) {
+        var task: SaveVolumes = SaveVolumes(backup: id, volumes: volumes, excluded: plan.excluded)
+        task.earlier = manifest.volumes.filter { $0.fingerprint != nil && volumes.contains($0.status.volume) }
+        add(try await session.perform(task, on: node))
+    }
+
+    private mutating func add(_ volumes: [SavedVolume]) {
+        for saved in volumes {
             let earlier = manifest.volumes.first { $0.status.volume == saved.status.volume }
             // An earlier attempt may have replaced the volume already.
             guard earlier.map({ $0.status.claim == saved.status.claim }) ?? !saved.status.awaitsDump else { continue }
@@ -157,7 +176,7 @@ extension AppRestore {
         let hold = current?.restore
         // An earlier attempt at the whole app has saved these databases, and may have overwritten them.
         for replica in plan.dumpsWithoutVolumes where hold?.source != plan.name {
-            if let node = current?.placed.assignment[replica],
+            if let node = current?.activeAssignment[replica],
                 store.status(of: replica, on: node)?.state == .known(.running),
                 current?.app.service(named: replica.service)?.backup.commands != nil
             {

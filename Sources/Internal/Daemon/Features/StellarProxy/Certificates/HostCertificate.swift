@@ -1,6 +1,6 @@
 package import StellarCore
 package import StellarRPC
-package import StellarState
+import StellarState
 import StellarSystem
 
 /// The state of an HTTPS host name's certificate, read from Caddy's files.
@@ -47,7 +47,7 @@ package struct HostCertificate: Sendable, Hashable {
         let secure = routes.secure
         guard !secure.isEmpty else { return [] }
         func isServed(_ name: String) -> Bool {
-            secure.contains(name) || secure.contains(ProxyRoutes.wildcard(above: name))
+            secure.contains(name) || secure.contains(ProxyPlace.wildcard(above: name))
         }
         var files = ordered(below: "\(directory)/storage/certificates").filter { isServed($0.key) }
         var failures = failures(in: "\(directory)/logs").filter { isServed($0.key) }

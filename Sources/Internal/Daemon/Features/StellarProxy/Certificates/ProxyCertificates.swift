@@ -41,6 +41,17 @@ struct ProxyCertificates: Sendable {
         if isRunning { await shared.order(port: UInt16(clamping: settings.httpsPort)) }
     }
 
+    /// Deletes the internal certificates of hosts that now use the public CA. Caddy would serve them until they expire.
+    ///
+    /// - Returns: The hosts whose certificates the running Caddy must also be made to forget.
+    func discardInternal(of routes: ProxyRoutes, version: CaddyVersion) -> Set<String> {
+        let hosts: Set<String> = routes.publicHosts
+        let stale: Set<String> = hosts.isEmpty ? [] : process.storage.internalHosts.intersection(hosts)
+        guard !stale.isEmpty else { return [] }
+        process.storage.removeOwnCertificates(of: stale)
+        return version.keepsCertificatesOnReload && process.storage.internalHosts.isDisjoint(with: stale) ? stale : []
+    }
+
     /// Syncs uploaded certificates and calls `changed` whenever the cluster's certificates change, until cancelled.
     func follow(clock: HostClock, logger: Logger, changed: @Sendable () async -> Void) async {
         let changes = shared.news()

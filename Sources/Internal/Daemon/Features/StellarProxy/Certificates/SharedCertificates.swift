@@ -1,6 +1,7 @@
 package import Logging
 import StellarCore
 package import StellarGossip
+import StellarPlanning
 import StellarPlatform
 import StellarRPC
 package import StellarState

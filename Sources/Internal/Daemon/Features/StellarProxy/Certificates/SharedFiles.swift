@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+import StellarPlanning
 
 /// A set of files from Caddy's storage that all nodes share. They are only useful together, so they are stored as one
 /// value.

@@ -3,9 +3,9 @@ import StellarSystem
 
 /// Watches the requests that Caddy has in flight.
 struct ProxyRequests: Sendable {
-    /// How long Caddy may keep using its cached list of replicas.
+    /// How long Caddy may keep using its cached list of replicas: ``CaddyReverseProxy/refresh``, and a margin for a busy
+    /// machine. Its admin API can neither show nor clear that cache, so there is no event to wait for.
     private static let refreshTime = Duration.milliseconds(250)
-    private static let drainInterval = Duration.milliseconds(50)
 
     let process: CaddyProcess
     let clock: HostClock
@@ -14,6 +14,7 @@ struct ProxyRequests: Sendable {
     func waitUntilDrained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
         let end = clock.now + timeout
         try? await clock.sleep(for: Self.refreshTime)
+        var delay: Duration = ReplicaDrain.pollDelays.first
         while clock.now < end {
             if let busy = try? await process.admin.requests() {
                 if targets.isDisjoint(with: busy.keys) { return }
@@ -21,7 +22,8 @@ struct ProxyRequests: Sendable {
                 // Caddy is not running. A Caddy that is only slow to respond may still have requests in flight.
                 return
             }
-            try? await clock.sleep(for: Self.drainInterval)
+            try? await clock.sleep(for: delay)
+            delay = ReplicaDrain.pollDelays.delay(after: delay)
         }
     }
 }

@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarCore
 package import StellarNet
+import StellarPlanning
 package import StellarState
 package import StellarSystem
 import SwiftProtobuf
@@ -15,6 +16,8 @@ package protocol DrainEnvironment: Sendable {
     func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async
     /// Updates this node's published ports and service addresses, then waits up to `timeout` for its proxy's requests to `targets`.
     func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async
+    /// Whether a client may be waiting for a response from the network namespace of a process on this node.
+    func mayHaveClients(ofProcess pid: UInt32) async -> Bool
 }
 
 /// Removes a replica from DNS, the proxies, the published ports and the service addresses before it stops.
@@ -38,8 +41,13 @@ package struct ReplicaDrain: Sendable {
     private static let recently = Duration.seconds(60)
     /// The timeout for probing such a node. If only its daemon is down, it refuses the connection immediately.
     private static let quickLimit = Duration.milliseconds(500)
-    /// Time for a client that has just connected through the service's name to get its response.
+    /// The longest wait for clients that have connected through the service's name or a published port. It is short, because
+    /// an idle connection, as in a database's pool, looks like one that waits for a response.
     private static let nameGrace = Duration.milliseconds(250)
+    /// Time for a client that has just looked up the replica's own address, as with `tasks.NAME`, to connect.
+    private static let connectTime: Duration = .milliseconds(25)
+    /// The pauses between two looks at the requests in flight. Neither Caddy nor the kernel announces their end.
+    static let pollDelays: Backoff = Backoff(from: .milliseconds(5), to: .milliseconds(50))
 
     package init(
         node: String,
@@ -81,14 +89,34 @@ package struct ReplicaDrain: Sendable {
         async let sent: Void = environment.send(request, to: peers, limit: timeout + Self.margin)
         await environment.finishRequests(to: targets, within: timeout)
         await sent
-        // The last replica of a version still serves the assets of the pages that it has sent.
-        if !targets.isEmpty, !others.isEmpty, others.allSatisfy({ $0.specification != replica.specification }) {
+        // The last replicas of a version still serve the assets of the pages that they have sent.
+        if !targets.isEmpty, endsVersion(id, replica, besides: Array(others)) {
             try? await clock.sleep(for: min(ProxyTable.assetGrace, timeout))
             await environment.finishRequests(to: targets, within: min(ProxyTable.assetGrace, timeout))
         }
         // If the whole service is being removed, the client's next request fails anyway.
         if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
-            try? await clock.sleep(for: min(Self.nameGrace, timeout))
+            await waitForClients(of: replica, until: clock.now + min(Self.nameGrace, timeout))
+        }
+    }
+
+    /// Whether another version serves, and a replica is among the last of its own.
+    private func endsVersion(_ id: ContainerID, _ replica: Replica, besides others: [Replica]) -> Bool {
+        let sameVersion: Int = others.count { $0.specification == replica.specification }
+        guard sameVersion < others.count else { return false }
+        // Replicas that leave together on different nodes may not have heard of each other yet.
+        let staying: Set<Service> = Set(cache.current.apps[id.app]?.replicas(of: id.service).map(\.service) ?? [])
+        return sameVersion == 0 || !staying.contains { SpecificationHash(of: $0) == replica.specification }
+    }
+
+    /// Waits until a replica has no direct clients. It must have left DNS and the routes of all nodes.
+    private func waitForClients(of replica: Replica, until end: ContinuousClock.Instant) async {
+        try? await clock.sleep(until: min(clock.now + Self.connectTime, end))
+        var delay: Duration = Self.pollDelays.first
+        while clock.now < end {
+            if replica.hasVisibleConnections, await !environment.mayHaveClients(ofProcess: replica.pid) { return }
+            guard (try? await clock.sleep(until: min(clock.now + delay, end))) != nil else { return }
+            delay = Self.pollDelays.delay(after: delay)
         }
     }
 

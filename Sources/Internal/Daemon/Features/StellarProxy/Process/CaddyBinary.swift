@@ -1,6 +1,5 @@
 import Glibc
 import StellarCore
-import StellarState
 import StellarSystem
 
 /// Runs the commands of an installed Caddy, as Caddy's user.

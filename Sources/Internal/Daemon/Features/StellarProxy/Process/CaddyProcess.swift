@@ -1,6 +1,7 @@
 import Glibc
 import StellarCore
 package import StellarNet
+import StellarPlanning
 import StellarState
 package import StellarSystem
 

@@ -1,5 +1,7 @@
-/// The state of this node's Caddy process, and the decisions that follow from it. ``CaddyRunner`` does the I/O.
-struct CaddyState {
+import Synchronization
+
+/// The state of this node's Caddy process, and the decisions that follow from it. ``CaddySupervisor`` drives it.
+struct CaddyState: Sendable {
     enum Intervention { case terminate, kill }
 
     /// The number of consecutive unanswered checks before Caddy is terminated.
@@ -55,4 +57,13 @@ struct CaddyState {
         if silence == Self.maximumSilence { return .terminate }
         return silence > Self.maximumSilence + (hasSocket ? 0 : Self.lastRequests) ? .kill : nil
     }
+}
+
+/// The latest ``CaddyState``, which can be read without waiting for the supervisor. Only the supervisor sets it.
+final class PublishedCaddyState: Sendable {
+    private let state: Mutex<CaddyState> = Mutex(CaddyState())
+
+    var current: CaddyState { state.withLock { $0 } }
+
+    func set(_ new: CaddyState) { state.withLock { $0 = new } }
 }

@@ -6,7 +6,7 @@ import StellarState
 struct CaddyClientFilter {
     var configuration: CaddyConfiguration
     /// The route to protect; nil for the one that serves all hosts without custom settings.
-    var place: ProxyRoutes.Place?
+    var place: ProxyPlace?
     /// The routes that answer a refused client.
     var refusal = [CaddyPages.forbidden]
 

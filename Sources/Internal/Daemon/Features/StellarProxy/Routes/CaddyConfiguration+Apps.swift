@@ -28,7 +28,7 @@ extension CaddyConfiguration {
     }
 
     package struct Route: Sendable, Hashable {
-        var place: ProxyRoutes.Place
+        var place: ProxyPlace
         /// Nil if Caddy rejects the settings. The route then answers 503.
         package var options: Endpoint.HTTP?
         /// ``Endpoint/HTTP/directives``, converted to Caddy routes.

@@ -10,7 +10,7 @@ struct CaddyLoginGate {
     private static let timeout = Duration.seconds(20)
 
     var configuration: CaddyConfiguration
-    var place: ProxyRoutes.Place
+    var place: ProxyPlace
     var gate: Endpoint.HTTP.ForwardAuth
 
     var handler: JSONNode {

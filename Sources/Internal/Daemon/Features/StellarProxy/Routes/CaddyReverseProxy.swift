@@ -13,6 +13,9 @@ struct CaddyReverseProxy {
     /// Shorter than the keep-alive timeout of common servers (2 s in Gunicorn, 5 s in Node.js, Uvicorn and Apache). If the app closes
     /// a connection just as Caddy reuses it, the request fails.
     private static let idleTimeout = "1s"
+    /// The number of idle connections that are kept to each replica, for at most ``idleTimeout``. With Caddy's default of 32,
+    /// most of the requests of 256 concurrent clients would open a new connection.
+    private static let maximumIdleConnections: Int = 1024
     /// How long websockets stay open after a reload.
     private static let streamCloseDelay = "24h"
 
@@ -281,7 +284,8 @@ struct CaddyReverseProxy {
 
     private var transport: JSONNode {
         let keepAlive: JSONNode = .dictionary([
-            ("idle_timeout", .text(Self.idleTimeout)), ("max_idle_conns_per_host", .number(32)),
+            ("idle_timeout", .text(Self.idleTimeout)),
+            ("max_idle_conns_per_host", .number(Self.maximumIdleConnections)),
             ("probe_interval", .text("30s")), ("enabled", .flag(reusesConnections)),
         ])
         // With compression, Caddy would request gzip for a client that did not, and then decompress the response.

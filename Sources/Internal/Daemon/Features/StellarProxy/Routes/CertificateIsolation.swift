@@ -29,7 +29,7 @@ extension CertificateIsolation {
         }
         for host in routes.secure {
             let matching = certificates.filter {
-                !$0.names.isDisjoint(with: [host, ProxyRoutes.wildcard(above: host)])
+                !$0.names.isDisjoint(with: [host, ProxyPlace.wildcard(above: host)])
             }
             let own = matching.first { $0.hosts.contains(host) }?.tag
             let foreign = matching.filter { $0.tag != own && !$0.apps.contains(routes.holders[host] ?? "") }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarPlanning
 import StellarState
 
 /// The result of having Caddy check the apps' proxy settings.

@@ -1,4 +1,4 @@
-import StellarCore
+package import StellarCore
 package import StellarNet
 import StellarPlatform
 package import StellarState
@@ -46,7 +46,7 @@ extension ProxyRoutes {
         return files
     }
 
-    private func addFiles(of place: Place, to files: inout [String: [ProxyTarget]]) {
+    private func addFiles(of place: ProxyPlace, to files: inout [String: [ProxyTarget]]) {
         guard let route = routes[place] else { return }
         files[ProxyTable.file(ofRoute: place.key)] = route.targets
         guard let gate = route.options.forwardAuth else { return }
@@ -54,7 +54,7 @@ extension ProxyRoutes {
     }
 }
 
-extension ProxyRoutes.Place {
+extension ProxyPlace {
     /// The route's id in the proxy's configuration. It is a cryptographic hash, because an app that could make its id
     /// collide with another app's would receive that app's requests.
     package var key: String { Self.key(hashing: description) }

@@ -1,28 +1,13 @@
 package import StellarCore
 package import StellarNet
+package import StellarPlanning
+package import StellarState
 
 /// The HTTP proxy's routing table, derived from the apps and their running replicas.
 ///
 /// A replica is a backend of a route only while the route has at least the access restrictions of the replica's own version.
 /// During a rollout, a route therefore combines the restrictions of the old and new versions.
 package struct ProxyRoutes: Sendable, Hashable {
-    /// The host name and path prefix that a route matches.
-    package struct Place: Sendable, Hashable, Comparable, CustomStringConvertible {
-        /// The host name in lower case. A wildcard starts with `*.`.
-        package var host: String
-        /// A URL path prefix such as `/api`; empty matches all paths.
-        package var path = ""
-
-        var isWildcard: Bool { host.hasPrefix("*.") }
-        package var description: String { host + path }
-
-        /// The proxy's matching order: exact hosts before wildcards, and long paths before short ones.
-        package static func < (left: Self, right: Self) -> Bool {
-            (left.isWildcard ? 1 : 0, left.host, -left.path.utf8.count, left.path)
-                < (right.isWildcard ? 1 : 0, right.host, -right.path.utf8.count, right.path)
-        }
-    }
-
     /// The settings and backends for one host and path.
     package struct Route: Sendable, Hashable {
         package var app: String
@@ -47,17 +32,6 @@ package struct ProxyRoutes: Sendable, Hashable {
 
         /// The login gate's service, as `app.service`. It always belongs to the route's own app.
         var gateService: String? { options.forwardAuth.map { "\(app).\($0.service)" } }
-
-        /// See ``HTTPAccess/add(_:prevails:)``.
-        fileprivate mutating func restrict(to other: HTTPAccess, host: String, prevails: Bool) {
-            var access = HTTPAccess(options, host: host)
-            let networks = access.networks
-            access.add(other, prevails: prevails)
-            options.users = access.users
-            options.forwardAuth = access.gate
-            options.directives = access.directives
-            if access.networks != networks { options.allowedNetworks = access.networks }
-        }
     }
 
     /// A service endpoint whose replicas are backends of a route.
@@ -84,18 +58,16 @@ package struct ProxyRoutes: Sendable, Hashable {
         }
     }
 
-    package private(set) var routes: [Place: Route] = [:]
+    package private(set) var routes: [ProxyPlace: Route] = [:]
     /// The app that owns each host name.
     package private(set) var holders: [String: String] = [:]
     /// The apps that have a route, oldest first.
     package private(set) var apps: [String] = []
     /// See ``ServiceDirectory/drained``. A change takes effect when the backends are updated.
     package var drained: Set<String>
-    private var sources: [Place: [Source]] = [:]
+    private var sources: [ProxyPlace: [Source]] = [:]
     /// The routes that lead to each `app.service`.
-    private var places: [String: Set<Place>] = [:]
-    /// Host names that an app requested but an older app already owns.
-    package private(set) var refused: [(host: String, app: String, holder: String)] = []
+    private var places: [String: Set<ProxyPlace>] = [:]
 
     package static func == (left: ProxyRoutes, right: ProxyRoutes) -> Bool { left.routes == right.routes }
     package func hash(into hasher: inout Hasher) { hasher.combine(routes) }
@@ -105,53 +77,28 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// - Parameter replicas: The serving replicas, by `app.service`.
     package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:], drained: Set<String> = []) {
         self.drained = drained
-        for desired in apps.sorted(by: DesiredApp.isOlder) { addRoutes(of: desired) }
+        let hosts: ProxyHosts = ProxyHosts(apps)
+        holders = hosts.holders
+        for served in hosts.apps { addRoutes(of: served) }
         for (place, route) in routes {
             if let gate = route.gateService { places[gate, default: []].insert(place) }
         }
         for place in sources.keys { setBackends(of: place, replicas) }
     }
 
-    private mutating func addRoutes(of desired: DesiredApp) {
-        let app = desired.app.name
-        var own: Set<Place> = []
-        // While a service is being renamed, the route keeps its old settings.
-        for service in desired.removedServices + desired.services {
-            for endpoint in service.endpoints {
-                guard let place = endpoint.place else { continue }
-                if let holder = holders[place.host], holder != app {
-                    refused.append((place.host, app, holder))
-                    continue
-                }
-                add(endpoint, at: place, of: service, in: desired)
-                own.insert(place)
-            }
-        }
-        guard !own.isEmpty else { return }
-        apps.append(app)
-        let oldApps = desired.runningOldSpecs
-        // A protected endpoint that was dropped stays, because its requests could go to a shorter path or a wildcard.
-        let hosts = Set(own.map(\.host))
-        for old in oldApps.flatMap(\.services) {
-            for var endpoint in old.endpoints where endpoint.http?.restrictsAccess == true {
-                guard let place = endpoint.place, routes[place] == nil, holders[place.host] ?? app == app,
-                    hosts.contains(place.host) || hosts.contains(Self.wildcard(above: place.host))
-                else { continue }
-                let service = desired.app.service(named: old.name) ?? old
-                endpoint.port = service.endpoints.serving(place, stripsPath: false)?.port ?? endpoint.port
-                add(endpoint, at: place, of: service, in: desired)
-                own.insert(place)
-            }
-        }
-        let pinned = desired.pinned
-        for place in own { protect(place, of: desired, pinned: pinned, oldApps: oldApps) }
+    private mutating func addRoutes(of served: ProxyHosts.ServedApp) {
+        let desired: DesiredApp = served.desired
+        apps.append(desired.app.name)
+        for entry in served.entries { add(entry.endpoint, at: entry.place, of: entry.service, in: desired) }
+        let pinned: App = desired.pinned
+        let oldApps: [App] = desired.runningOldSpecs
+        for place in Set(served.entries.map(\.place)) { protect(place, of: desired, pinned: pinned, oldApps: oldApps) }
     }
 
-    private mutating func add(_ endpoint: Endpoint, at place: Place, of service: Service, in desired: DesiredApp) {
+    private mutating func add(_ endpoint: Endpoint, at place: ProxyPlace, of service: Service, in desired: DesiredApp) {
         let app = desired.app.name
         let id = "\(app).\(service.name)"
-        holders[place.host] = app
-        routes[place]?.restrict(to: endpoint.access, host: place.host, prevails: true)
+        routes[place]?.options.restrict(to: endpoint.access, host: place.host, prevails: true)
         routes[place, default: Route(app: app, services: [], options: endpoint.http ?? .init())].services.append(id)
         sources[place, default: []].append(
             Source(
@@ -161,8 +108,7 @@ package struct ProxyRoutes: Sendable, Hashable {
                 formerPorts: desired.oldSpecs(of: service.name).compactMapValues { $0.port(for: endpoint) },
                 isInRollout: desired.isReplacing(service),
                 isStopped: service.replicas == 0 || desired.isSuspended(service.name),
-                isUntested: desired.rollout.map { $0.untested.isSuperset(of: desired.placedReplicas(of: service.name)) }
-                    ?? false
+                isUntested: desired.isUntested(service.name)
             )
         )
         places[id, default: []].insert(place)
@@ -171,7 +117,7 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// Adds the restrictions of the old versions that still run to a route, and finds the versions that it may lead to.
     ///
     /// If the restrictions cannot be combined, the route's old replicas keep theirs, and get all requests until they are gone.
-    private mutating func protect(_ place: Place, of desired: DesiredApp, pinned: App, oldApps: [App]) {
+    private mutating func protect(_ place: ProxyPlace, of desired: DesiredApp, pinned: App, oldApps: [App]) {
         guard var route = routes[place], let names = sources[place]?.map(\.name) else { return }
         let stripsPath = route.options.stripsPath
         // An old replica of any service counts, because the route's own service may only pass requests on to it.
@@ -179,11 +125,11 @@ package struct ProxyRoutes: Sendable, Hashable {
             guard let endpoint = old.services.flatMap(\.endpoints).serving(place, stripsPath: stripsPath) else {
                 continue
             }
-            route.restrict(to: endpoint.access, host: place.host, prevails: false)
+            route.options.restrict(to: endpoint.access, host: place.host, prevails: false)
         }
         let oldSpecs = names.map { name in desired.oldSpecs(of: name).sorted { $0.key < $1.key }.map(\.value) }
         for access in oldSpecs.joined().flatMap({ $0.endpoints.restrictions(at: place, stripsPath: stripsPath) }) {
-            route.restrict(to: access, host: place.host, prevails: true)
+            route.options.restrict(to: access, host: place.host, prevails: true)
         }
         routes[place] = route
         let access = HTTPAccess(route.options, host: place.host)
@@ -195,7 +141,7 @@ package struct ProxyRoutes: Sendable, Hashable {
         }
     }
 
-    private mutating func setBackends(of place: Place, _ replicas: [String: [Replica]]) {
+    private mutating func setBackends(of place: ProxyPlace, _ replicas: [String: [Replica]]) {
         // A hash or cookie must lead to the same replica on every node.
         let policy = routes[place]?.options.policy
         let usesAll = policy == .clientHash || policy == .pathHash || policy == .cookie
@@ -225,7 +171,7 @@ package struct ProxyRoutes: Sendable, Hashable {
     package mutating func updateBackends(
         of services: Set<String>,
         replicas: ([String]) -> [String: [Replica]]
-    ) -> Set<Place> {
+    ) -> Set<ProxyPlace> {
         let changed = Set(services.flatMap { places[$0] ?? [] })
         for place in changed {
             var needed = routes[place]?.services ?? []
@@ -247,7 +193,7 @@ package struct ProxyRoutes: Sendable, Hashable {
         // This is not a valid app name, so it cannot collide with one.
         let owner = "(dashboard)"
         holders[host] = owner
-        routes[Place(host: host)] = Route(
+        routes[ProxyPlace(host: host)] = Route(
             app: owner,
             services: [],
             options: options,
@@ -263,142 +209,16 @@ package struct ProxyRoutes: Sendable, Hashable {
         return result
     }
 
-    /// The wildcard that matches a host name: `*.example.com` for `shop.example.com`.
-    package static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
-
     /// The app that serves a host name, directly or through a wildcard.
-    package func app(serving host: String) -> String? { holders[host] ?? holders[Self.wildcard(above: host)] }
+    package func app(serving host: String) -> String? { holders[host] ?? holders[ProxyPlace.wildcard(above: host)] }
 
     /// For each host with `"tls": true`, uses an uploaded certificate instead of ACME if one matches, even by a wildcard.
     ///
     /// - Parameter added: The path of the file with the certificate and key, by host.
     package mutating func use(added: [String: String]) {
         for (place, route) in routes where route.options.tls && route.options.certificate == .automatic {
-            guard let path = added[place.host] ?? added[Self.wildcard(above: place.host)] else { continue }
+            guard let path = added[place.host] ?? added[ProxyPlace.wildcard(above: place.host)] else { continue }
             routes[place]?.options.certificate = .files(certificate: path, key: path)
-        }
-    }
-
-    /// Finds a host and path for which two of the app's endpoints have different settings. Such an app must be rejected: the
-    /// proxy can apply only one set of settings, and could thereby drop the other endpoint's password protection.
-    package static func placeWithTwoSettings(of app: App) -> Place? {
-        var known: [Place: Endpoint.HTTP] = [:]
-        for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
-            let options = endpoint.http ?? .init()
-            let place = Place(host: endpoint.host?.lowercased() ?? "", path: options.path)
-            if let other = known.updateValue(options, forKey: place), other != options { return place }
-        }
-        return nil
-    }
-
-    /// Finds the name of a login gate's service that the app lacks, or that the proxy could never connect to.
-    package static func unusableGate(of app: App) -> String? {
-        app.services.flatMap(\.endpoints).compactMap { $0.http?.forwardAuth?.service }.first { name in
-            guard let service = app.service(named: name) else { return true }
-            if case .service = service.networkMode { return true }
-            return service.job != nil || service.networkMode == .disabled
-        }
-    }
-
-    /// Finds a host name of `app` that another app already owns.
-    ///
-    /// - Parameter apps: All apps in the cluster.
-    package static func holder(of app: App, among apps: some Collection<DesiredApp>) -> (host: String, app: String)? {
-        let others = apps.filter { $0.app.name != app.name }
-        var holders = ProxyRoutes(others).holders
-        // Also reserve the host names of other apps' old revisions, because a rollback would make those apps use the names
-        // again.
-        for form in others.flatMap({ $0.releases.dropFirst() }) {
-            for endpoint in form.app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
-                guard let host = endpoint.host?.lowercased(), holders[host] == nil else { continue }
-                holders[host] = form.app.name
-            }
-        }
-        for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
-            guard let host = endpoint.host?.lowercased(), let holder = holders[host] else { continue }
-            return (host, holder)
-        }
-        return nil
-    }
-}
-
-// MARK: Caddy configuration
-
-extension ProxyRoutes {
-    /// The routes that need their own entry in Caddy's configuration, in matching order. These are all routes of a host that
-    /// has custom settings, or that a wildcard host with custom settings would otherwise match.
-    package var listed: [(place: Place, options: Endpoint.HTTP)] {
-        let custom = Set(routes.filter { $0.value.options.needsRoute || $0.value.isDashboard }.keys.map(\.host))
-        return routes.filter { place, _ in
-            custom.contains(place.host) || custom.contains(Self.wildcard(above: place.host))
-        }.sorted { $0.key < $1.key }.map { ($0.key, $0.value.options) }
-    }
-
-    /// Whether this routing table and `other` need the same Caddy configuration, so that switching between them needs no
-    /// reload.
-    package func hasSameSettings(as other: ProxyRoutes) -> Bool {
-        certificates == other.certificates && publicExceptions == other.publicExceptions
-            && listed.elementsEqual(other.listed) { $0 == $1 }
-    }
-
-    /// The certificate source of each host that does not use a public CA.
-    package var certificates: [String: Endpoint.HTTP.Certificate] {
-        var certificates: [String: Endpoint.HTTP.Certificate] = [:]
-        for (place, route) in routes.sorted(by: { $0.key < $1.key })
-        where route.options.tls && route.options.certificate != .automatic {
-            certificates[place.host] = route.options.certificate
-        }
-        return certificates
-    }
-
-    /// The hosts that need a public CA, although the wildcard above them does not use one.
-    package var publicExceptions: Set<String> {
-        let certificates = certificates
-        return publicHosts.filter { certificates[Self.wildcard(above: $0)] != nil }
-    }
-
-    /// The hosts that are served by HTTPS.
-    package var secure: Set<String> { Set(routes.filter { $0.value.options.tls }.keys.map(\.host)) }
-
-    /// The hosts that need a certificate from a public CA. Wildcards are excluded, because their names are unknown
-    /// until a client connects.
-    package var publicHosts: Set<String> {
-        secure.subtracting(certificates.keys).filter { !$0.hasPrefix("*.") && !PrivateDomain.contains($0) }
-    }
-}
-
-extension Endpoint.HTTP {
-    /// Whether the endpoint needs its own route in Caddy's configuration. TLS settings alone do not.
-    var needsRoute: Bool {
-        var other = self
-        (other.tls, other.certificate) = (false, .automatic)
-        return other != Endpoint.HTTP()
-    }
-
-    /// Whether the endpoint's settings can deny a request. Custom Caddy directives count, because they may add
-    /// authentication.
-    package var restrictsAccess: Bool {
-        !users.isEmpty || !allowedNetworks.isEmpty || !directives.isEmpty || forwardAuth != nil
-    }
-
-    /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
-    package var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }
-}
-
-extension DesiredApp {
-    /// The older ``specs`` that a replica may still run.
-    fileprivate var runningOldSpecs: [App] {
-        let running = Array((rollout?.services ?? [:]).values) + release.upgradedReplicas.values
-        return specs.filter { spec in
-            running.contains { spec.service(named: $0.name)?.endpoints == $0.endpoints } && spec != app
-        } + releases.flatMap(\.mixedEndpoints)
-    }
-
-    fileprivate func isReplacing(_ service: Service) -> Bool {
-        guard let rollout, !rollout.isFirstStart else { return false }
-        return rollout.former.contains {
-            spec(of: $0.release).service(named: service.name) != service
-                || $0.release.images[service.image] != images[service.image]
         }
     }
 }

@@ -1,5 +1,6 @@
 package import StellarCore
 package import StellarNet
+import StellarPlanning
 package import StellarState
 import StellarStore
 

@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarState
 
 /// The proxy's current routes, and the files from which Caddy learns their replicas.

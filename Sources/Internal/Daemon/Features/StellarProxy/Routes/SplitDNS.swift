@@ -82,6 +82,6 @@ struct SplitDNS {
     /// The `names` that an app serves over HTTPS.
     private static func served(_ names: [String], in routes: ProxyRoutes) -> [String] {
         let secure = routes.secure
-        return names.filter { secure.contains($0) || secure.contains(ProxyRoutes.wildcard(above: $0)) }
+        return names.filter { secure.contains($0) || secure.contains(ProxyPlace.wildcard(above: $0)) }
     }
 }

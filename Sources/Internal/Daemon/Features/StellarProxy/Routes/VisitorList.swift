@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarPlatform
 import StellarState
 
@@ -39,7 +40,7 @@ struct VisitorList {
         topology: NetworkTopology,
         detouredFrom ownAddresses: [String]
     ) {
-        let restricted: [ProxyRoutes.Place: ProxyRoutes.Route] = routes.routes.filter {
+        let restricted: [ProxyPlace: ProxyRoutes.Route] = routes.routes.filter {
             !$0.value.options.allowedNetworks.isEmpty || Endpoint.mayBePrivate($0.key.host)
         }
         needsDetour = restricted.values.contains { checking.contains($0.app) }

@@ -3,6 +3,7 @@ import StellarAPI
 package import StellarAgent
 package import StellarCore
 import StellarNet
+package import StellarPlanning
 package import StellarRuntime
 package import StellarState
 package import StellarSystem
@@ -275,9 +276,14 @@ extension ContainerRuntime {
         guard let container = try await container(id.description) else {
             throw StellarError(.notFound, "container \(id) not found")
         }
-        if container.labels[ContainerLabels.role] != AccessRole.deploy.rawValue {
-            try requester.requireAdmin(because: "container \(id) has privileged access to its node")
-        }
+        try container.checkAccess(by: requester)
+    }
+}
+
+extension ContainerInfo {
+    func checkAccess(by requester: Requester) throws {
+        guard labels[ContainerLabels.role] != AccessRole.deploy.rawValue else { return }
+        try requester.requireAdmin(because: "container \(id) has privileged access to its node")
     }
 }
 

@@ -1,5 +1,4 @@
 package import StellarCore
-import StellarState
 import StellarSystem
 import Synchronization
 

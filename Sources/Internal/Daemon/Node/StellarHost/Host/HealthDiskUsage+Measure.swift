@@ -64,16 +64,16 @@ extension HealthDiskUsage {
     }
 
     private static func eachVolume(in directory: String) async -> [HealthDiskUsage] {
-        let names = (try? Disk.names(in: directory)) ?? []
-        var users: [HealthDiskUsage] = []
-        for name in names where !name.hasPrefix(".") && name != "lost+found" && !Task.isCancelled {
-            let path = "\(directory)/\(name)"
-            guard let bytes = try? await VolumeFolders.size(ofDirectory: path),
-                let inodes = try? await VolumeFolders.inodes(ofDirectory: path)
-            else { continue }
-            users.append(entry("volume/\(name)", bytes, inodes: inodes))
+        let names: [String] = ((try? Disk.names(in: directory)) ?? []).filter {
+            !$0.hasPrefix(".") && $0 != "lost+found"
         }
-        return users
+        let paths: [String] = names.map { "\(directory)/\($0)" }
+        guard let bytes = try? await VolumeFolders.sizes(of: paths, in: directory),
+            let inodes = try? await VolumeFolders.inodes(of: paths, in: directory)
+        else { return [] }
+        return zip(names, paths).compactMap { name, path in
+            bytes[path].map { entry("volume/\(name)", $0, inodes: inodes[path]) }
+        }
     }
 
     /// The five users with the most bytes, and the one with the most inodes.

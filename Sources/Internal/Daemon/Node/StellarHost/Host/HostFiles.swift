@@ -3,6 +3,7 @@ package import StellarAgent
 package import StellarCore
 import StellarLogs
 import StellarNet
+package import StellarPlanning
 import StellarRuntime
 package import StellarState
 import StellarSystem
@@ -127,8 +128,8 @@ package struct HostFiles: FilesBackend {
         let path = files(id).log
         let records = try? await blocking {
             let start = LogStarts.nearest(to: since, in: LogStarts.read(of: path)) ?? 0
-            var reader = LogReader(path)
-            return reader.last(count) { $0.time == 0 || $0.time >= start }
+            var reader = LogReader(path, times: LogTimeRange(since: start))
+            return reader.last(count)
         }
         let lines = Array(LogRecord.lines(of: records ?? []).suffix(count))
         return store?.maskingSecrets(of: id.app, in: lines) ?? lines

@@ -3,8 +3,8 @@ import Glibc
 import StellarAgent
 package import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarRuntime
-import StellarState
 import StellarSystem
 import Synchronization
 

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRuntime
 package import StellarState
 import StellarSystem

@@ -2,6 +2,7 @@ import FoundationEssentials
 package import StellarAPI
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRuntime
 package import StellarState
 import StellarStore
@@ -101,7 +102,7 @@ extension ImageExchange {
 }
 
 extension ImagesDescriptor {
-    fileprivate init(_ descriptor: Descriptor) {
+    init(_ descriptor: Descriptor) {
         self.init()
         mediaType = descriptor.mediaType
         digest = descriptor.digest.description

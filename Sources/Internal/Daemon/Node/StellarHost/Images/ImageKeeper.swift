@@ -4,6 +4,7 @@ package import StellarAPI
 package import StellarCore
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 package import StellarRuntime
 package import StellarState
 import StellarStore

@@ -3,6 +3,7 @@ import NIOCore
 package import StellarAPI
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 package import StellarRPCProtobuf
 package import StellarRuntime
@@ -15,6 +16,8 @@ import Synchronization
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
 package final class ImagePush: ContentSource {
     private static let stallLimit = Duration.seconds(60)
+    /// The bytes of new layers from which unpacking takes longer than one more call to the second node.
+    private static let headStartSize: UInt64 = 8 << 20
 
     private let keeper: ImageKeeper
     private let requests: RPCRequests<ImagesPushRequest>
@@ -39,6 +42,16 @@ package final class ImagePush: ContentSource {
         let tag = try exchange.checkedTag(of: start, by: requester)
         var start = start
         let original = start.copyOf.isEmpty ? nil : try await original(for: &start, by: requester)
+        var source: any ContentSource = original ?? self
+        if original == nil, start.folderChanges {
+            let receiver: FolderReceiver = FolderReceiver(
+                keeper: keeper,
+                requests: requests,
+                responses: responses,
+                client: self
+            )
+            source = try await receiver.receive(over: await fetchPreviousVersion(of: tag), for: &start)
+        }
         guard let digest = ContentDigest(start.digest), (1...Int64(ManifestDocument.maximumSize)).contains(start.size)
         else { throw StellarError(.invalidArgument, "the image's manifest has an invalid digest or size") }
         var image = tag.pinned(to: start.digest)
@@ -57,11 +70,15 @@ package final class ImagePush: ContentSource {
         var result = ImagesPushResult()
         result.image.digest = start.digest
         let current = cluster.store.get(tag.description, from: Tables.pushedImages).map { tag.pinned(to: $0.digest) }
+        let (fetches, fetched) = AsyncStream<Void>.makeStream()
+        if !start.uploadOnly { options.didFetchLayers = { if $0 >= Self.headStartSize { fetched.yield() } } }
+        let pushed: ImageReference = image
+        async let headStart: Void = startSecondCopy(of: pushed, replacing: current, after: fetches)
         try await keeper.protecting([image, current].compactMap(\.self)) {
             result.image.size = try await exchange.runtime.receive(
                 tag,
                 target: target,
-                from: original ?? self,
+                from: source,
                 isTrusted: isAdmin,
                 options: options
             ).size
@@ -77,6 +94,7 @@ package final class ImagePush: ContentSource {
             )
             try await cluster.store.writeAndReplicate([Tables.pushedImages.put(record, at: tag.description)])
         }
+        fetched.finish()
         result.image.name = tag.description
         result.image.nodes = [cluster.own.id]
         do {
@@ -85,6 +103,8 @@ package final class ImagePush: ContentSource {
             result.warning =
                 "only \(cluster.own.id) has the image until another node can copy it: \(StellarError(of: error).message)"
         }
+        // A cancelled copy would leave its lease on the other node.
+        await headStart
         try await responses.send(.with { $0.result = result })
     }
 
@@ -121,14 +141,38 @@ package final class ImagePush: ContentSource {
         return await isComplete()
     }
 
-    /// Gets the base for rsync from the other nodes, if the last push went to one of them.
-    private func fetchPreviousVersion(of tag: ImageReference) async {
-        guard let previous = exchange.images(like: tag).first, previous.repository == tag.repository,
-            let digest = previous.digest.flatMap({ ContentDigest($0) }),
+    /// Returns the base for sending only changes, and gets it from the other nodes if the last push went to one of them.
+    @discardableResult
+    private func fetchPreviousVersion(of tag: ImageReference) async -> ImageReference? {
+        guard let previous = exchange.images(like: tag).first, previous.repository == tag.repository else { return nil }
+        guard let digest = previous.digest.flatMap({ ContentDigest($0) }),
             (try? await exchange.runtime.hasBlob(digest, for: tag.domain)) == false,
             (try? await exchange.runtime.imageDisk())?.isUnderPressure == false
-        else { return }
+        else { return previous }
         try? await cluster.clock.withTimeout(Self.stallLimit) { [keeper] in try await keeper.keep(previous) }
+        return previous
+    }
+
+    /// Lets the second node fetch the layers while this one unpacks them. ``makeSecondCopy(of:)`` later waits for that pull,
+    /// or repeats it and reports its error.
+    ///
+    /// - Parameter fetches: Yields when this node has stored all layers, or ends if no head start is needed.
+    private func startSecondCopy(
+        of image: ImageReference,
+        replacing current: ImageReference?,
+        after fetches: AsyncStream<Void>
+    ) async {
+        for await _ in fetches {
+            // The tag may keep its current image.
+            if let current, await exchange.isEquivalent(image, to: current) { return }
+            let nodes: [NodeView] = await cluster.nodes().candidates(toKeep: image, apps: exchange.cache.current)
+            guard let node = nodes.ranked(for: image.repository).first(where: { !$0.isSelf }) else { return }
+            try? await copy(image, to: node)
+        }
+    }
+
+    private func copy(_ image: ImageReference, to node: NodeView) async throws {
+        try await cluster.clients.client(node, limit: nil).peerImages.keep(.with { $0.name = image.description })
     }
 
     /// - Returns: the node with the second copy; nil if the cluster has only this node.
@@ -137,8 +181,7 @@ package final class ImagePush: ContentSource {
         var failure = nodes.first { !$0.isSelf && $0.belongs }.map { StellarError(.unavailable, $0.standing) }
         for node in nodes.ranked(for: image.repository).filter({ !$0.isSelf }).prefix(3) {
             do {
-                let client = try await cluster.clients.client(node, limit: nil)
-                try await client.peerImages.keep(.with { $0.name = image.description })
+                try await copy(image, to: node)
                 return node.id
             } catch {
                 failure = StellarError(.unavailable, "\(node.id): \(StellarError(of: error).message)")

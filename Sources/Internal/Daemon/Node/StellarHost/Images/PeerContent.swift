@@ -3,6 +3,7 @@ import NIOCore
 import StellarAPI
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime

@@ -1,7 +1,7 @@
 import StellarCore
 package import StellarNet
 import StellarRuntime
-package import StellarState
+import StellarState
 package import StellarSystem
 
 /// Opens the ports of this node's host-network containers to the containers of other nodes.
@@ -44,13 +44,13 @@ package actor HostServicePorts {
 
     private func update() async throws {
         let containers = await services.hostContainers()
-        guard !containers.isEmpty else { return try await network.setHostPorts([]) }
+        guard !containers.isEmpty else { return try await network.firewall.setHostPorts([]) }
         controller.wake(at: clock.now + Self.period)
         let declared = containers.flatMap(\.service.endpoints).map {
             ListeningPort($0.port, transport: $0.protocol == .udp ? .udp : .tcp)
         }
         let listening = try await listeningPorts(of: Set(containers.map(\.id)))
-        try await network.setHostPorts(Set(declared + listening))
+        try await network.firewall.setHostPorts(Set(declared + listening))
     }
 
     private func listeningPorts(of containers: Set<ContainerID>) async throws -> [ListeningPort] {

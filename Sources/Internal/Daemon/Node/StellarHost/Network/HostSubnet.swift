@@ -28,7 +28,7 @@ package struct HostSubnet: SubnetBackend {
     package func foreignNetworks() async throws -> [ForeignNetwork] { try await network.foreignNetworks() }
 
     package func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws {
-        try await network.setRules(reachable: reachable, guards: guards)
+        try await network.firewall.setRules(reachable: reachable, guards: guards)
     }
 
     package func apply(_ plan: OverlayPlan) async throws -> Overlay.Outcome {

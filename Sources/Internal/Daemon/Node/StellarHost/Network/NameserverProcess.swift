@@ -3,7 +3,7 @@ package import Logging
 package import NIOPosix
 package import StellarCore
 package import StellarNet
-import StellarState
+import StellarPlanning
 import StellarSystem
 
 /// The settings of a node's nameserver.
@@ -71,7 +71,7 @@ struct NameserverFiles: Sendable {
 
 /// `stellar nameserver`: the process that answers the DNS queries of containers and the proxy, even while the daemon is down.
 package struct NameserverProcess: Sendable {
-    private static let period = Duration.seconds(1)
+    private static let periodSeconds: UInt32 = 1
     /// The process exits after the pid file has named another process, or none, for this many periods. The delay lets
     /// forwarded queries finish.
     private static let maximumMisses = 3
@@ -106,6 +106,17 @@ package struct NameserverProcess: Sendable {
         )
         _ = try? await nameserver.start()
         async let _ = nameserver.runRetrying()
+        // A sleeping thread wakes alone. Each `Task.sleep` would wake Dispatch's timer thread and a worker.
+        let thread: NIOThreadPool = NIOThreadPool(numberOfThreads: 1)
+        thread.start()
+        try await thread.runIfActive { maintain(nameserver, log: log) }
+        try await thread.shutdownGracefully()
+    }
+
+    /// Reports the status and returns unused memory, until this process has been replaced.
+    private func maintain(_ nameserver: Nameserver, log: ZoneLogReader) {
+        var trimmer: MemoryTrimmer = MemoryTrimmer()
+        var lastTrim: ContinuousClock.Instant = .now
         var reported: String?
         var misses = 0
         var pendingProxy = settings.proxy
@@ -120,10 +131,14 @@ package struct NameserverProcess: Sendable {
             if status != reported, (try? Disk.replace(files.status, with: status)) != nil { reported = status }
             // This shows the daemon that the process does not hang.
             utimes(files.status, nil)
-            try await Task.sleep(for: Self.period)
+            sleep(Self.periodSeconds)
             // Apply zone changes now, so that the next query has little to catch up on.
             log.catchUp()
             misses = files.process?.pid == getpid() ? 0 : misses + 1
+            if lastTrim.duration(to: .now) >= MemoryTrimmer.period {
+                ProcessMemory.trim(with: &trimmer)
+                lastTrim = .now
+            }
         }
     }
 }

@@ -2,6 +2,7 @@ import Glibc
 package import Logging
 package import StellarCore
 package import StellarNet
+import StellarPlanning
 import StellarState
 package import StellarSystem
 
@@ -97,33 +98,38 @@ package actor NodeNameserver {
         guard let current else { return }
         let json = String(decoding: settings(current.subnet).encoded, as: UTF8.self)
         let arguments = ["nameserver", "--directory", files.directory, "--settings", json]
-        try await killIfSilent()
-        if let process = files.process, !process.isRunning {
-            logger.warning("the nameserver exited; starting it again")
-        }
-        if !isRunning(with: arguments) { try await start(arguments) }
+        let process: DetachedProcess? = try await workingProcess()
+        if process.map({ isCurrent($0, arguments: arguments) }) != true { try await start(arguments) }
         if isZoneComplete { try zone.keepLog(at: files.zone) }
         if let reason = ProcFile.read(files.status), !reason.isEmpty { throw StellarError(.unavailable, reason) }
     }
 
-    private func killIfSilent() async throws {
+    /// The process in the pid file; nil if it has exited, or has been killed because it hung.
+    private func workingProcess() async throws -> DetachedProcess? {
+        guard let process = files.process else { return nil }
+        if process.isRunning, try await survivesHeartbeatCheck(process) { return process }
+        logger.warning("the nameserver exited; starting it again")
+        return nil
+    }
+
+    /// Kills the process if it has stopped touching its status file.
+    private func survivesHeartbeatCheck(_ process: DetachedProcess) async throws -> Bool {
         var status = stat()
-        guard let process = files.process, process.isRunning else { return }
         // On a full disk, a working process may be unable to create the status file.
-        guard stat(files.status, &status) == 0 else { return }
+        guard stat(files.status, &status) == 0 else { return true }
         let time = status.st_mtim.tv_sec
         heartbeat = (time, time == heartbeat.time ? heartbeat.silentChecks + 1 : 0)
-        guard heartbeat.silentChecks >= Self.maximumSilentChecks else { return }
+        guard heartbeat.silentChecks >= Self.maximumSilentChecks else { return true }
         logger.error("the nameserver is not responding; killing it", metadata: ["pid": "\(process.pid)"])
         process.signal(SIGKILL)
         try await wait { !process.isRunning }
+        return process.isRunning
     }
 
-    /// Whether the process is running with these arguments. Returns false after an upgrade, because an older binary may
+    /// Whether the process was started with these arguments. Returns false after an upgrade, because an older binary may
     /// not understand the zone.
-    private func isRunning(with arguments: [String]) -> Bool {
-        guard let process = files.process, process.isRunning else { return false }
-        return !Disk.runsOlderProgram(process.pid)
+    private func isCurrent(_ process: DetachedProcess, arguments: [String]) -> Bool {
+        !Disk.runsOlderProgram(process.pid)
             && ProcFile.commandLine(of: process.pid) == [Disk.ownProgram] + arguments
     }
 

@@ -1,6 +1,7 @@
 import StellarCore
 import StellarNet
 import StellarState
+import StellarSystem
 
 /// The firewall rules that depend on the other nodes.
 extension NodeNetwork {

@@ -1,6 +1,7 @@
 package import Logging
 import StellarCore
 package import StellarNet
+import StellarPlanning
 package import StellarState
 import StellarStore
 package import StellarSystem
@@ -122,7 +123,7 @@ package actor ServiceAddresses {
         if let next { controller.wake(at: next) }
         guard forwards != forwarded else { return }
         forwarded = nil
-        try await network.forward(forwards)
+        try await network.firewall.forward(forwards)
         forwarded = forwards
     }
 
@@ -137,10 +138,7 @@ package actor ServiceAddresses {
     /// The service of each of this node's containers, by the container's address.
     private func localContainers() -> [IPv4Address: Service] {
         let apps = cache.received.apps
-        let owners = allocator.owners.all
-        var former: [String: [ContainerID: Service]] = [:]
-        for app in Set(owners.values.map(\.app)) { former[app] = apps[app]?.placed.former }
-        return owners.compactMapValues { former[$0.app]?[$0] ?? apps[$0.app]?.app.service(named: $0.service) }
+        return allocator.owners.all.compactMapValues { apps[$0.app]?.replica($0)?.declared }
     }
 
     /// The `dns` and `dns_search` settings of the containers that have any.

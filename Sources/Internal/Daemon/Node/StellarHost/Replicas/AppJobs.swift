@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarCore
-package import StellarState
+package import StellarPlanning
+import StellarState
 import SwiftProtobuf
 
 /// A snapshot of one app's jobs, `pre_start` steps and their runs.

@@ -9,90 +9,94 @@ import Synchronization
 /// A source of log records in chronological order.
 protocol LogSource: Sendable {
     /// Returns the next records, or an empty array at the current end of the log.
-    func next() async throws -> [ReplicaLogRecord]
+    ///
+    /// - Parameter onSearch: Is called repeatedly during a long search.
+    func next(onSearch: () async throws -> Void) async throws -> [ReplicaLogRecord]
 }
 
 /// Reads one log: either a replica's output or a node's events.
 final class ReplicaLog: LogSource {
-    /// The range of lines to read. Times are in nanoseconds since 1970.
-    struct Span: Sendable, Hashable {
+    /// The lines to read. Times are in nanoseconds since 1970.
+    struct Span: Sendable {
         var since: Int64 = 0
         var until = Int64.max
         /// The number of lines to read from the end; nil for all.
         var last: Int?
+        /// For a replica's output, the texts of which a line must contain one.
+        var literals: LogLiterals?
+    }
+
+    private struct State: Sendable {
+        var reader: LogReader
+        /// The number of last lines to move to before the first read.
+        var last: Int?
+        var stdout: LogSieve?
+        var stderr: LogSieve?
     }
 
     /// The replica's id; nil for an event log, in which each line starts with its subject.
     let id: String?
     private let node: String
-    private let span: Span
     /// The subjects to include from an event log; empty for all.
     private let selections: [Selection]
     private let path: String
     private let retainedPath: String?
-    private let reader: Mutex<LogReader>
-    /// The number of lines to skip before the requested tail; nil until it has been computed.
-    private let surplus = Mutex<Int?>(nil)
-    /// The maximum number of lines to buffer in memory.
-    private static let fewLines = 1000
+    private let state: Mutex<State>
 
     /// - Parameter retainedPath: Where the log is kept while its container does not exist.
-    init(_ id: String, on node: String, at path: String, or retainedPath: String? = nil, _ span: Span) {
-        (self.id, self.node, self.span, selections) = (id, node, span, [])
-        self.path = path
-        self.retainedPath = retainedPath
-        reader = Mutex(LogReader(path, or: retainedPath))
-        reader.withLock { $0.stopAtCurrentEnd() }
+    convenience init(_ id: String, on node: String, at path: String, or retainedPath: String? = nil, _ span: Span) {
+        self.init(id: id, selections: [], node: node, path: path, retainedPath: retainedPath, span: span)
     }
 
     /// Creates a reader for a node's event log.
-    init(events path: String, about selections: [Selection], on node: String, _ span: Span) {
-        (id, self.node, self.span, self.selections) = (nil, node, span, selections)
+    convenience init(events path: String, about selections: [Selection], on node: String, _ span: Span) {
+        self.init(id: nil, selections: selections, node: node, path: path, retainedPath: nil, span: span)
+    }
+
+    private init(id: String?, selections: [Selection], node: String, path: String, retainedPath: String?, span: Span) {
+        self.id = id
+        self.node = node
+        self.selections = selections
         self.path = path
-        retainedPath = nil
-        reader = Mutex(LogReader(path))
-        reader.withLock { $0.stopAtCurrentEnd() }
+        self.retainedPath = retainedPath
+        let times: LogTimeRange = LogTimeRange(since: span.since, until: span.until)
+        var reader: LogReader = LogReader(path, or: retainedPath, times: times)
+        reader.stopAtCurrentEnd()
+        // The view role must not search events, which are redacted only later.
+        let sieve: LogSieve? = id == nil ? nil : span.literals.map { LogSieve($0) }
+        state = Mutex(State(reader: reader, last: span.last, stdout: sieve, stderr: sieve))
     }
 
     /// Extends the reader to include lines that were written since it started.
-    func goOn() { reader.withLock { $0.goOn() } }
+    func goOn() { state.withLock { $0.reader.goOn() } }
 
-    func next() async throws -> [ReplicaLogRecord] {
-        while true {
-            let records = try await blocking { [self] in read() }
-            guard !records.isEmpty else { return [] }
-            let starts = id == nil ? [] : startTimes()
-            let wanted = records.filter(isWanted).map { message($0, starts) }
-            // Lines are in chronological order, so stop once one is past the end of the range.
-            guard wanted.isEmpty else { return wanted }
-            guard records.last?.time ?? 0 <= span.until else { return [] }
+    func next(onSearch: () async throws -> Void = {}) async throws -> [ReplicaLogRecord] {
+        while let records = try await blocking({ [self] in search() }) {
+            if !records.isEmpty {
+                let starts: [Int64] = id == nil ? [] : startTimes()
+                return records.map { message($0, starts) }
+            }
+            try await onSearch()
         }
+        return []
     }
 
-    private func read() -> [LogRecord] {
-        guard let last = span.last else { return reader.withLock { $0.next() } }
-        return surplus.withLock { surplus in
-            if surplus == nil, last <= Self.fewLines {
-                let records = reader.withLock { $0.last(last, where: isWanted) }
-                if records.reduce(0, { $0 + $1.text.count }) < LogReader.maximumLastBytes {
-                    surplus = 0
-                    return records
+    /// See ``LogReader/search(for:)``.
+    private func search() -> [LogRecord]? {
+        state.withLock { state in
+            if let last = state.last.take() { state.reader.skip(toLast: last, where: isSelected) }
+            var stdout: LogSieve? = state.stdout
+            var stderr: LogSieve? = state.stderr
+            let records: [LogRecord]? = state.reader.search { (record: RawLogRecord) -> Bool in
+                guard isSelected(record) else { return false }
+                switch record.stream {
+                case .stdout: return stdout?.keeps(record.text, isPartial: !record.isEnd) ?? true
+                case .stderr: return stderr?.keeps(record.text, isPartial: !record.isEnd) ?? true
                 }
-                // The lines are too many or too long to buffer, so read them again.
-                reader.withLock { $0.rewind() }
             }
-            var rest = surplus ?? max(lines() - last, 0)
-            defer { surplus = rest }
-            while true {
-                var records = reader.withLock { $0.next() }[...]
-                guard rest > 0, !records.isEmpty else { return Array(records) }
-                // A line can span several records.
-                while rest > 0, let end = records.firstIndex(where: \.isEnd) {
-                    if isWanted(records[end]) { rest -= 1 }
-                    records = records[(end + 1)...]
-                }
-                if rest == 0, !records.isEmpty { return Array(records) }
-            }
+            state.stdout = stdout
+            state.stderr = stderr
+            return records
         }
     }
 
@@ -101,26 +105,14 @@ final class ReplicaLog: LogSource {
         return starts.isEmpty ? retainedPath.map(LogStarts.read) ?? [] : starts
     }
 
-    /// Returns the current number of lines.
-    private func lines() -> Int {
-        var all = LogReader(path, or: retainedPath)
-        all.stopAtCurrentEnd()
-        var count = 0
-        while case let records = all.next(), !records.isEmpty {
-            count += records.count { $0.isEnd && isWanted($0) }
-        }
-        return count
-    }
-
     private static func timestamp(_ nanoseconds: Int64) -> Google_Protobuf_Timestamp {
         .with { ($0.seconds, $0.nanos) = (nanoseconds / 1_000_000_000, Int32(nanoseconds % 1_000_000_000)) }
     }
 
-    private func isWanted(_ record: LogRecord) -> Bool {
-        guard record.time == 0 || record.time >= span.since && record.time <= span.until else { return false }
+    private func isSelected(_ record: RawLogRecord) -> Bool {
         guard !selections.isEmpty else { return true }
         // Selecting an app includes its replicas' events. Selecting a replica includes its app's events.
-        let subject = String(decoding: subject(of: record), as: UTF8.self)
+        let subject = String(decoding: subject(of: record.text), as: UTF8.self)
         if let replica = ContainerID(subject) { return selections.contains { $0.contains(replica) } }
         guard let whole = Selection(subject) else { return false }
         return selections.contains {
@@ -129,14 +121,14 @@ final class ReplicaLog: LogSource {
     }
 
     /// Returns an event's subject; empty for a replica's output.
-    private func subject(of record: LogRecord) -> ArraySlice<UInt8> {
-        id == nil ? record.text.prefix { $0 != UInt8(ascii: " ") } : []
+    private func subject<Text: Collection<UInt8>>(of text: Text) -> Text.SubSequence {
+        text.prefix { id == nil && $0 != UInt8(ascii: " ") }
     }
 
     /// - Parameter starts: from ``LogStarts``.
     private func message(_ record: LogRecord, _ starts: [Int64]) -> ReplicaLogRecord {
         .with { message in
-            let subject = subject(of: record)
+            let subject = subject(of: record.text)
             message.replica = id ?? String(decoding: subject, as: UTF8.self)
             message.node = node
             (message.isStderr, message.partial) = (record.stream == .stderr, !record.isEnd)
@@ -178,10 +170,16 @@ struct LogMerge: Sendable {
     var sources: [any LogSource]
 
     /// Sends the merged records, and returns at the current end of the logs.
+    ///
+    /// During a long search it sends empty batches, so that another node does not take this one for unreachable.
     func run(to send: ([ReplicaLogRecord]) async throws -> Void) async throws {
         var heads: [Head] = []
         for source in sources {
-            var head = Head(source: source, records: try await source.next()[...], time: 0)
+            var head = Head(
+                source: source,
+                records: try await source.next(onSearch: { try await send([]) })[...],
+                time: 0
+            )
             head.advance()
             if !head.records.isEmpty { heads.append(head) }
         }
@@ -199,7 +197,7 @@ struct LogMerge: Sendable {
                 batch = []
             }
             guard heads[first].records.isEmpty else { continue }
-            heads[first].records = try await heads[first].source.next()[...]
+            heads[first].records = try await heads[first].source.next(onSearch: { try await send([]) })[...]
             heads[first].advance()
             if heads[first].records.isEmpty { heads.remove(at: first) }
         }

@@ -54,7 +54,7 @@ final class RemoteLog: LogSource {
         }
     }
 
-    func next() async throws -> [ReplicaLogRecord] {
+    func next(onSearch: () async throws -> Void) async throws -> [ReplicaLogRecord] {
         state.withLock { $0.waiting = clock.now }
         defer { state.withLock { $0.waiting = nil } }
         do {

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -24,15 +25,21 @@ extension ReplicaCommands {
         by requester: Requester
     ) async throws {
         var start = start
-        try await images.checkRegistries(of: [start.image], for: requester)
-        let container =
-            start.image.isEmpty
-            ? try await container(likeThatOf: &start, by: requester) : try container(of: start, by: requester)
-        guard container.node == cluster.own.id else {
-            start.node = container.node
+        let named: [String] = start.hasUndeployed ? start.undeployed.decodedSpec?.services.map(\.image) ?? [] : []
+        try await images.checkRegistries(of: named + [start.image], for: requester)
+        let container: Separate? =
+            if start.hasUndeployed {
+                try await container(undeployedIn: start, responses, by: requester)
+            } else if start.image.isEmpty {
+                try await container(likeThatOf: &start, by: requester)
+            } else {
+                try container(of: start, by: requester)
+            }
+        guard let container, container.node == cluster.own.id else {
+            start.node = container?.node ?? start.node
             return try await cluster.relay(
                 StellarMethods.Replicas.exec,
-                to: container.node,
+                to: start.node,
                 for: requester,
                 ReplicaExecRequest.with { $0.start = start },
                 requests,
@@ -43,8 +50,16 @@ extension ReplicaCommands {
         defer { if let reserved { reservations.release(reserved) } }
         let id = container.slot.id
         do {
-            try await prepare(container.slot, responses)
-            try await volumes.using(container.volumes, by: requester) { try await temporary.make(container.slot) }
+            try await sendingNotices(to: responses) { [slot = container.slot] note in
+                try await temporary.prepare(slot) { note("pulling \(slot.service.image)") }
+            }
+            try await volumes.using(container.volumes, by: requester) { [isUndeployed = start.hasUndeployed] in
+                // A restore may have begun during the backup or the pull.
+                if isUndeployed, let hold = search.cache.current.apps[id.app]?.restore {
+                    throw StellarError(.failedPrecondition, hold.explanation)
+                }
+                try await temporary.make(container.slot)
+            }
             if start.keepEntrypoint, !start.command.isEmpty {
                 let process = start.image.isEmpty ? container.slot.service.process : Service.Process()
                 start.command = try await entrypoint(of: id, with: process) + start.command
@@ -59,7 +74,9 @@ extension ReplicaCommands {
 
     /// Returns the service's entrypoint, or else that of the container's image. `args` replaces both.
     private func entrypoint(of id: ContainerID, with process: Service.Process) async throws -> [String] {
-        guard process.args.isEmpty, process.entrypoint.isEmpty else { return process.entrypoint }
+        guard process.args.isEmpty, process.entrypoint.isEmpty, !process.skipsEntrypoint else {
+            return process.entrypoint
+        }
         guard let image = try await runtime.container(id.description)?.image else {
             throw StellarError(.notFound, "\(id) was removed before its command started")
         }
@@ -89,14 +106,18 @@ extension ReplicaCommands {
         return replica
     }
 
-    private func prepare(_ slot: Slot, _ responses: Responses) async throws {
+    private func sendingNotices<Value: Sendable>(
+        to responses: Responses,
+        _ work: (@escaping TemporaryContainers.Notice) async throws -> Value
+    ) async throws -> Value {
         let (notices, notice) = AsyncStream.makeStream(of: String.self)
-        try await withThrowingTaskGroup(of: Void.self) { group in
+        return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { for await text in notices { try await responses.send(.with { $0.notice = text }) } }
             defer { notice.finish() }
-            try await temporary.prepare(slot) { notice.yield("pulling \(slot.service.image)") }
+            let value: Value = try await work { notice.yield($0) }
             notice.finish()
             try await group.waitForAll()
+            return value
         }
     }
 
@@ -169,20 +190,14 @@ extension ReplicaCommands {
             found?.id ?? placed
             ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
         start.name = replica.description
-        guard var service = spec(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
+        guard let service = spec(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
         try requester.checkAccess(to: App(name: replica.app, services: [service]))
-        // The image's own volumes stay with the replica, so that the command starts with the image's files there.
-        service.volumes.removeAll(where: \.isOfImage)
-        service.ports = []
-        service.healthCheck = nil
-        service.hasInit = false
-        let home = service.volumeIDs(of: replica).lazy.compactMap { desired.volumes.primary(of: $0)?.node }.first
-        var slot = Slot(id: try Self.newID(app: replica.app, service: replica.service), service: service)
-        slot.volumeOwner = replica
+        let slot: Slot = try Self.temporary(like: Slot(id: replica, service: service))
+        let home = slot.service.volumeIDs(of: replica).lazy.compactMap { desired.volumes.primary(of: $0)?.node }.first
         if let node = start.node.nonEmpty ?? home ?? found?.node { return Separate(slot: slot, node: node) }
         let allowed = await cluster.nodes().filter {
-            $0.isAvailable && desired.mayRun(service, on: Node(id: $0.id, labels: $0.labels))
+            $0.isAvailable && desired.mayRun(slot.service, on: Node(id: $0.id, labels: $0.labels))
         }
         guard let node = allowed.first(where: { !desired.ids(on: $0.id).isEmpty }) ?? allowed.first else {
             throw StellarError(.unavailable, "no node that may run \(replica) is up; choose another with --node")
@@ -190,9 +205,37 @@ extension ReplicaCommands {
         return Separate(slot: slot, node: node.id)
     }
 
+    /// Returns a temporary container of a service that is not deployed; nil if that is for another node to prepare.
+    private func container(
+        undeployedIn start: ReplicaExecStart,
+        _ responses: Responses,
+        by requester: Requester
+    ) async throws -> Separate? {
+        guard start.name.isEmpty, start.image.isEmpty else {
+            throw StellarError(.invalidArgument, "undeployed cannot be combined with a name or an image")
+        }
+        guard start.node.isEmpty || start.node == cluster.own.id else { return nil }
+        let replica: Slot = try await sendingNotices(to: responses) {
+            try await temporary.admit(start.undeployed, requester, $0)
+        }
+        return Separate(slot: try Self.temporary(like: replica), node: cluster.own.id)
+    }
+
+    private static func temporary(like replica: Slot) throws -> Slot {
+        var service: Service = replica.service
+        // The image's own volumes stay with the replica, so that the command starts with the image's files there.
+        service.volumes.removeAll(where: \.isOfImage)
+        service.ports = []
+        service.healthCheck = nil
+        service.hasInit = false
+        var slot: Slot = Slot(id: try newID(app: replica.id.app, service: replica.id.service), service: service)
+        slot.volumeOwner = replica.id
+        return slot
+    }
+
     /// Returns the spec that a replica currently runs. During a rollout, this may be the previous spec.
     private func spec(of replica: String) -> Service? {
         guard let id = ContainerID(replica), let desired = search.cache.current.apps[id.app] else { return nil }
-        return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)
+        return desired.replica(id)?.service
     }
 }

@@ -2,6 +2,7 @@ package import StellarAPI
 package import StellarAgent
 package import StellarCore
 package import StellarPeers
+import StellarPlanning
 package import StellarRPC
 package import StellarRPCProtobuf
 package import StellarRuntime
@@ -54,25 +55,24 @@ package struct ReplicaCommands: Sendable {
         _ call: RPCServerCall,
         by requester: Requester
     ) async throws {
-        let caller = call.caller
         guard case .start(var start)? = try await requests.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must be the start of a command")
         }
-        call.subject = start.image.isEmpty ? start.name : start.image
-        try caller.checkApps(start.image.isEmpty ? [start.name] : [])
-        guard !start.separate, start.image.isEmpty else {
+        try call.accept(start)
+        guard !start.separate, start.image.isEmpty, !start.hasUndeployed else {
             return try await runSeparately(start, requests, responses, by: requester)
         }
-        guard !start.command.isEmpty else {
+        guard !start.command.isEmpty || start.hasCopy else {
             throw StellarError(
                 .invalidArgument,
                 "no command specified; to open a shell: \(Remedy("exec", start.name, "sh"))"
             )
         }
-        let replica = try await search.find(start.name, on: start.node)
+        let replica = try await search.find(start.name, on: start.node, includesIdle: start.hasCopy)
         // A shell in a container has all of the app's privileges.
         try requester.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         if replica.node == cluster.own.id {
+            if start.hasCopy { return try await copy(start, replica.id, requests, responses, by: requester) }
             return try await run(start, replica.id, requests, responses, by: requester)
         }
         (start.name, start.node) = (replica.id.description, replica.node)

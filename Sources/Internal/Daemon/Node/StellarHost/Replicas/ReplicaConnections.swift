@@ -3,6 +3,7 @@ import NIOPosix
 package import StellarAPI
 import StellarCore
 package import StellarPeers
+import StellarPlanning
 package import StellarRPC
 package import StellarRPCProtobuf
 package import StellarRuntime
@@ -49,8 +50,7 @@ package struct ReplicaConnections: Sendable {
         guard case .start(var start)? = try await requests.next()?.content else {
             throw StellarError(.invalidArgument, "the first request must specify the target to connect to")
         }
-        call.subject = "\(start.name):\(start.port)"
-        try call.caller.checkApps([start.name])
+        try call.accept(start)
         guard let port = UInt16(exactly: start.port), port > 0 else {
             throw StellarError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
         }

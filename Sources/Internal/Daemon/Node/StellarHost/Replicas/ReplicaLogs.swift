@@ -2,6 +2,7 @@ package import StellarAPI
 import StellarCore
 import StellarLogs
 package import StellarPeers
+import StellarPlanning
 import StellarRPC
 import StellarRPCProtobuf
 package import StellarState
@@ -56,7 +57,8 @@ package struct ReplicaLogs: Sendable {
         let all = await cluster.members()
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
         guard !nodes.isEmpty else { throw StellarError(.notFound, "node \(request.node) not found") }
-        let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span, isTail: request.hasLast) : []
+        let span: ReplicaLog.Span = try request.span()
+        let own = nodes.contains(where: \.isSelf) ? try logs(selections, span, isTail: request.hasLast) : []
         // A deleted app still has events, which a filter may hide. A client may also follow an app before its first deploy.
         let isFiltered =
             request.hasSince || request.hasUntil || !request.node.isEmpty || request.hasLast && request.last == 0
@@ -67,12 +69,8 @@ package struct ReplicaLogs: Sendable {
         // The first response shows the caller that the call works, however long the search takes.
         try await send(.with { $0.missing = nodes.missing(among: homes) })
         guard nodes.contains(where: \.isReachable) else {
-            var isFound = content == .output && !own.isEmpty
-            try await LogMerge(sources: own).run { records in
-                guard let records = filter(records, for: selections, unknown: unknown).nonEmpty else { return }
-                isFound = true
-                try await send(.with { $0.records = records })
-            }
+            let hasLines: Bool = try await merge(own, for: selections, unknown: unknown, to: send)
+            let isFound: Bool = hasLines || content == .output && !own.isEmpty
             if !isFound, let name = unknown.first { throw StellarError(.notFound, "\(name) not found") }
             if request.follow {
                 try await send(.with { $0.live = true })
@@ -82,6 +80,24 @@ package struct ReplicaLogs: Sendable {
             return
         }
         try await readEverywhere(own, nodes.filter(\.isReachable), selections, request, unknown, send)
+    }
+
+    /// Sends the past lines.
+    ///
+    /// - Returns: Whether there were any.
+    private func merge(
+        _ sources: [any LogSource],
+        for selections: [Selection],
+        unknown: [String],
+        to send: Send
+    ) async throws -> Bool {
+        var hasLines: Bool = false
+        try await LogMerge(sources: sources).run { merged in
+            let records: [ReplicaLogRecord] = filter(merged, for: selections, unknown: unknown)
+            hasLines = hasLines || !records.isEmpty
+            try await send(.with { $0.records = records })
+        }
+        return hasLines
     }
 
     /// Leaves out the events of a whole app if only unknown parts of it are selected. They would make a typo look like a service.
@@ -161,12 +177,7 @@ package struct ReplicaLogs: Sendable {
                 if waiting == 0 { break }
             }
             let sources: [any LogSource] = own + remote.sorted { $0.key < $1.key }.map(\.value)
-            var hasLines = false
-            try await LogMerge(sources: sources).run { records in
-                guard let records = filter(records, for: selections, unknown: unknown).nonEmpty else { return }
-                hasLines = true
-                try await send(.with { $0.records = records })
-            }
+            let hasLines: Bool = try await merge(sources, for: selections, unknown: unknown, to: send)
             for node in others {
                 let failure = remote[node.id].map(\.failure) ?? RemoteLog.unreachable
                 if let failure { try await send(.with { $0.missing = [ClusterMissingNode(node.id, reason: failure)] }) }
@@ -262,7 +273,7 @@ package struct ReplicaLogs: Sendable {
         _ send: Send
     ) async throws {
         guard request.node.isEmpty || request.node == cluster.own.id else { return }
-        var (logs, span, nextSearch) = (logs, request.span, cluster.clock.now + Self.searchPeriod)
+        var (logs, span, nextSearch) = (logs, try request.span(), cluster.clock.now + Self.searchPeriod)
         span.last = nil
         while true {
             // Read the logs round-robin, so that a noisy replica cannot starve the others.
@@ -308,14 +319,15 @@ private final class NodeNames: Sendable {
 }
 
 extension ReplicaLogsRequest {
-    fileprivate var span: ReplicaLog.Span {
+    fileprivate func span() throws -> ReplicaLog.Span {
         func nanoseconds(_ time: Google_Protobuf_Timestamp) -> Int64 {
             min(max(time.seconds, 0), 9_000_000_000) * 1_000_000_000 + Int64(time.nanos)
         }
         return ReplicaLog.Span(
             since: hasSince ? nanoseconds(since) : 0,
             until: hasUntil ? nanoseconds(until) : .max,
-            last: hasLast ? Int(last) : nil
+            last: hasLast ? Int(last) : nil,
+            literals: try LogLiterals(of: self)
         )
     }
 }

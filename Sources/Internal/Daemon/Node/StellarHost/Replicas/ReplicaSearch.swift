@@ -1,4 +1,5 @@
 package import StellarCore
+import StellarPlanning
 package import StellarState
 import StellarStore
 
@@ -37,15 +38,30 @@ package struct ReplicaSearch: Sendable {
     ///   - name: A replica, service or app. For a service or app, any running replica matches, and one on this node is
     ///     preferred.
     ///   - node: The node to search; empty for all nodes.
+    ///   - includesIdle: Whether a replica without a process matches, if none is running.
     /// - Throws: `StellarError` if no running replica matches.
-    package func find(_ name: String, on node: String) async throws -> Found {
+    package func find(_ name: String, on node: String, includesIdle: Bool = false) async throws -> Found {
         let selection = try Self.selections([name])[0]
         if let found = try? known(name, selection, on: node) { return found }
         // A deploy on another node may have returned before gossip has brought the replica's status here.
         let placed = cache.current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }
         await cache.store.sync(with: Set((placed ?? []).map(\.node)).subtracting([own]).sorted())
         cache.refresh(selection.app)
-        return try known(name, selection, on: node)
+        do {
+            return try known(name, selection, on: node)
+        } catch  where includesIdle {
+            guard let found = idle(selection, on: node) else { throw error }
+            return found
+        }
+    }
+
+    private func idle(_ selection: Selection, on node: String) -> Found? {
+        guard let desired = cache.current.apps[selection.app] else { return nil }
+        let placed: [Found] = desired.replicas.filter { $0.declared.job == nil }.compactMap { replica in
+            replica.node.map { Found(id: replica.id, node: $0) }
+        }
+        return (placed + desired.stoppedContainers.map { Found(id: $0.key, node: $0.value.node) })
+            .filter { selection.contains($0.id) && (node.isEmpty || $0.node == node) }.min { $0.id < $1.id }
     }
 
     private func known(_ name: String, _ selection: Selection, on node: String) throws -> Found {
@@ -53,7 +69,14 @@ package struct ReplicaSearch: Sendable {
             throw StellarError(.notFound, "application \(selection.app) not found")
         }
         let assigned = desired.assignment.entries.filter { selection.contains($0.slot) }
-        guard !assigned.isEmpty else { throw StellarError(.notFound, "\(name) not found, or it has 0 replicas") }
+        guard !assigned.isEmpty else {
+            let isStopped: Bool =
+                selection.service.map { cache.current.apps[selection.app]?.override(of: $0).isStopped == true } ?? false
+            let reason: String =
+                isStopped
+                ? "is stopped; use \(Remedy("run", name, "COMMAND")), or start it" : "not found, or it has 0 replicas"
+            throw StellarError(.notFound, "\(name) \(reason)")
+        }
         let running = assigned.map(\.slot).flatMap { id in
             Set([own, desired.assignment[id], desired.moves[id]?.from].compactMap { $0 }).filter {
                 isRunning(id, on: $0)

@@ -1,6 +1,7 @@
 import FoundationEssentials
 package import StellarAPI
 import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 package import StellarSystem

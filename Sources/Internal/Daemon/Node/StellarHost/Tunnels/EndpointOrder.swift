@@ -1,5 +1,6 @@
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// Chooses which of another node's addresses this node tries, and in which order.
 struct EndpointOrder {

@@ -5,6 +5,7 @@ import StellarAgent
 import StellarCore
 import StellarOrchestrator
 import StellarPeers
+import StellarPlanning
 import StellarRPC
 package import StellarRPCProtobuf
 import StellarRuntime

@@ -5,6 +5,7 @@ package import StellarAgent
 import StellarCore
 package import StellarOrchestrator
 package import StellarPeers
+import StellarPlanning
 import StellarRPC
 package import StellarRPCProtobuf
 import StellarRuntime

@@ -1,5 +1,6 @@
 package import StellarAPI
 package import StellarCore
+package import StellarPlanning
 package import StellarState
 import StellarStore
 import SwiftProtobuf
@@ -50,10 +51,16 @@ package struct VolumesView: Sendable {
     package var health: (problems: [String], warnings: [String]) {
         var problems = Set(cache.current.apps.values.flatMap { problemsOfReplicas(in: $0).values.joined() })
         var warnings: [String] = []
-        for report in cache.volumeReports(nodes: nodes) where report.condition != .deleted {
+        let reports: [VolumeReport] = cache.volumeReports(nodes: nodes)
+        let mounted: Set<VolumeID> = mountedVolumes(inAppsOf: reports.map(\.volume))
+        for report in reports where report.condition != .deleted {
             warnings += self.warnings(of: report)
             guard let problem = report.problem(now: now) else { continue }
-            if use(of: report.volume) == .unused { warnings.append(problem) } else { problems.insert(problem) }
+            if use(of: report.volume, mounted: mounted) == .unused {
+                warnings.append(problem)
+            } else {
+                problems.insert(problem)
+            }
         }
         return (problems.sorted(), warnings)
     }
@@ -78,10 +85,12 @@ package struct VolumesView: Sendable {
                 .map { VolumeTrashItem($0.item, on: $0.node) }
             return response
         }
-        let reports = cache.volumeReports(nodes: nodes)
+        let apps: Set<String> = Set(request.names.map { String($0.prefix { $0 != "." }) })
+        let reports: [VolumeReport] = cache.volumeReports(of: apps.count == 1 ? apps.first : nil, nodes: nodes)
         let selected = select(reports.map(\.volume))
+        let mounted: Set<VolumeID> = mountedVolumes(inAppsOf: Array(selected))
         for report in reports where selected.contains(report.volume) {
-            let rows = rows(of: report).filter { isShown($0.node) }
+            let rows = rows(of: report, mounted: mounted).filter { isShown($0.node) }
             guard !rows.isEmpty else { continue }
             response.volumes += rows
             if let problem = report.problem(now: now) { response.problems.append(problem) }
@@ -103,7 +112,7 @@ package struct VolumesView: Sendable {
     }
 
     /// One row for each claim, whether or not its node has the data, and then one for each other node that has data.
-    private func rows(of report: VolumeReport) -> [VolumeVolume] {
+    private func rows(of report: VolumeReport, mounted: Set<VolumeID>) -> [VolumeVolume] {
         let claims = report.primary.map { [$0] } ?? report.claims.filter(\.hasData)
         let role: VolumeVolume.Role =
             switch report.condition {
@@ -114,7 +123,7 @@ package struct VolumesView: Sendable {
             }
         var template = VolumeVolume()
         template.id = "\(report.volume)"
-        template.use = use(of: report.volume)
+        template.use = use(of: report.volume, mounted: mounted)
         template.global = services(using: report.volume).contains(where: \.isGlobal)
         var others = report.holders
         var rows: [VolumeVolume] = []
@@ -147,9 +156,15 @@ package struct VolumesView: Sendable {
         (cache.current.apps[volume.app]?.specs ?? []).flatMap { $0.services(using: volume) }
     }
 
-    private func use(of volume: VolumeID) -> VolumeVolume.Use {
+    /// Returns the volumes that replicas mount. It goes through each app's replicas once, instead of once for each volume.
+    private func mountedVolumes(inAppsOf volumes: [VolumeID]) -> Set<VolumeID> {
+        let apps: [DesiredApp] = Set(volumes.map(\.app)).compactMap { cache.current.apps[$0] }
+        return Set(apps.flatMap(\.volumeUsers).flatMap(\.volumes))
+    }
+
+    private func use(of volume: VolumeID, mounted: Set<VolumeID>) -> VolumeVolume.Use {
         let apps = cache.current
-        if apps.apps[volume.app]?.replicas(using: volume).isEmpty == false { return .inUse }
+        if mounted.contains(volume) { return .inUse }
         guard services(using: volume).isEmpty else { return .stopped }
         // A revision that this node has not received, or cannot read, may need the volume.
         return apps.undecodable[volume.app] == nil && cache.store.hasSynced ? .unused : .unknown

@@ -1,5 +1,6 @@
 import FoundationEssentials
 package import StellarAPI
+import StellarPlanning
 import StellarPlatform
 package import StellarRPC
 package import StellarState

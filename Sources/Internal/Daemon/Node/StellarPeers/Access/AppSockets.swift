@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarPlanning
 package import StellarRPC
 package import StellarState
 import StellarSystem

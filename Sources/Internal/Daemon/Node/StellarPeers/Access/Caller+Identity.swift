@@ -19,6 +19,12 @@ extension Caller {
     /// A display name for the caller: an identity such as `admin alice`, a local user name, or an address.
     package var name: String { identity?.description ?? user.map(HostUser.name(of:)) ?? address }
 
+    /// Whether the caller's role applies only to some apps.
+    package var isLimited: Bool { identity?.apps.isEmpty == false }
+
+    /// Whether the caller's role applies to an app, or to a service, replica or volume whose name starts with `APP.`.
+    package func covers(name: String) -> Bool { identity?.covers(name: name) ?? true }
+
     /// Whether the caller's role applies to an app or a part of it.
     ///
     /// - Parameter target: nil for an invalid name, which only an unlimited role covers.

@@ -1,6 +1,7 @@
 package import StellarAPI
 package import StellarCore
 package import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// The addresses at which clients can reach the cluster.

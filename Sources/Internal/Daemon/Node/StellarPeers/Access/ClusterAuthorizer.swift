@@ -5,8 +5,8 @@ package import StellarRPC
 package import StellarState
 import StellarSystem
 
-/// The API's authorizer. A client with a cluster certificate may call the methods that ``MethodAccess``
-/// allows for its role. Local users are trusted only on the Unix socket: over TCP, root looks the same as root in a
+/// The API's authorizer. A client with a cluster certificate may call the methods whose `MethodRule`
+/// allows its role. Local users are trusted only on the Unix socket: over TCP, root looks the same as root in a
 /// container on the host network.
 ///
 /// This is the only place that decides who may use the API, on both the TCP port and the Unix socket.

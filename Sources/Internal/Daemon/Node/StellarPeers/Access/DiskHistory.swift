@@ -2,6 +2,7 @@ import Glibc
 package import Logging
 import StellarAPI
 import StellarCore
+import StellarPlanning
 import StellarPlatform
 import StellarRPC
 package import StellarState

@@ -4,8 +4,8 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
-package import StellarState
-import StellarSystem
+import StellarState
+package import StellarSystem
 import SwiftProtobuf
 import Synchronization
 

@@ -1,6 +1,7 @@
 import FoundationEssentials
 package import StellarAPI
 package import StellarCore
+package import StellarPlanning
 package import StellarRPC
 package import StellarState
 import StellarSystem

@@ -3,6 +3,7 @@ import StellarCore
 package import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 import SwiftProtobuf
 
 extension ClusterOperations {

@@ -2,6 +2,7 @@ import Glibc
 import NIOCore
 import NIOPosix
 import StellarState
+import StellarSystem
 
 /// The result of a TCP connection attempt, which shows whether a machine or a replica is still up without its daemon.
 package enum HostPresence: Sendable {

@@ -118,6 +118,7 @@ package actor NodeClients {
         configuration.displayName = Self.displayName(of: node, at: address)
         configuration.tlsSource = tlsSource
         configuration.keepalive = Self.keepalive
+        configuration.bulkCalls = BulkCalls(MethodRule.bulkMethods)
         return configuration
     }
 

@@ -1,6 +1,7 @@
 package import Logging
 package import StellarCore
 import StellarNet
+import StellarPlanning
 import StellarRPC
 package import StellarState
 import StellarStore

@@ -2,7 +2,6 @@ import Glibc
 package import Logging
 package import StellarCore
 import StellarRuntime
-import StellarState
 package import StellarSystem
 import Synchronization
 

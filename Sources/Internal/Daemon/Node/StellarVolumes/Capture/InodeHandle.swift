@@ -131,22 +131,26 @@ extension stat {
         return hasher.finalize()
     }
 
-    /// The resolution of the file's times, plus a margin.
-    var timeResolution: Duration { .milliseconds(st_ctim.tv_nsec == 0 ? 1100 : 100) }
-
     /// Whether the last change is so old that the next one will get another change time.
-    var isSettled: Bool {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        let age = Duration(now) - Duration(st_ctim)
-        return max(age, .zero - age) > timeResolution
-    }
+    var isSettled: Bool { st_ctim.settlingTime == .zero }
 
     /// The next modification time that the file system can store.
     var nextModificationTime: timespec {
         st_ctim.tv_nsec == 0 || st_mtim.tv_nsec == 999_999_999
             ? timespec(tv_sec: st_mtim.tv_sec &+ 1, tv_nsec: 0)
             : timespec(tv_sec: st_mtim.tv_sec, tv_nsec: st_mtim.tv_nsec + 1)
+    }
+}
+
+extension timespec {
+    /// The wait after which every change to a file with this change time gets another one.
+    var settlingTime: Duration {
+        // The resolution of the file system's times, plus a margin.
+        let resolution: Duration = .milliseconds(tv_nsec == 0 ? 1100 : 100)
+        var now: timespec = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
+        let age: Duration = Duration(now) - Duration(self)
+        return max(age, .zero - age) > resolution ? .zero : resolution
     }
 }
 

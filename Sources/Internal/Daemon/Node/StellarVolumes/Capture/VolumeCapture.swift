@@ -15,6 +15,7 @@ import SystemPackage
 package actor VolumeCapture {
     /// The program that reads the capture.
     package enum Purpose: Sendable {
+        /// The first pass must flush each volume before it reads it.
         case transfer
         /// restic cannot be told which files to read, and the first pass may have stored a half-written file under its final
         /// times. So each copy gets the next modification time, usually 1 ns later, for the second pass. Its original gets a
@@ -99,13 +100,12 @@ package actor VolumeCapture {
         var wait = Duration.zero
         for volume in volumes + hostPaths.keys {
             let host: HostPath? = hostPaths[volume]
-            mirrors[volume] = VolumeMirror(
+            let walk: VolumeWalk = VolumeWalk(
                 of: host.map { .host($0.tree) } ?? .volume(home: folders.home(volume)),
-                in: "\(directory)/\(volume)",
-                for: purpose,
                 excluding: excluded[volume] ?? [],
                 cancellation: cancellation
             )
+            mirrors[volume] = VolumeMirror(of: walk, in: "\(directory)/\(volume)", for: purpose)
             do {
                 wait = max(wait, try await withMirror(of: volume) { try $0.recordBaseline(sizeLimit: host?.sizeLimit) })
             } catch is VolumeMirror.TooLarge {
@@ -115,6 +115,8 @@ package actor VolumeCapture {
         }
         // After these two steps, every write gives its file a new change time, even a write through mmap(2).
         try await Task.sleep(for: wait)
+        // A transfer flushes in its first pass, which an unchanged volume never reaches.
+        guard purpose != .transfer else { return }
         try VolumeFolders.flush(folders.directory)
         for (id, host) in hostPaths where mirrors[id] != nil { try VolumeFolders.flush(host.tree.directory.path) }
     }
@@ -128,6 +130,15 @@ package actor VolumeCapture {
 
     /// The volumes in which a change has been found so far.
     package var changedVolumes: [VolumeID] { mirrors.filter(\.value.hasChanged).map(\.key) }
+
+    /// Identifies the state of a volume's files at the baseline; nil if a change has been found since. Two captures by one process
+    /// get the same value only if no file has changed between their baselines.
+    package func fingerprint(of volume: VolumeID) -> Int? { mirrors[volume]?.fingerprint }
+
+    /// Reads the digest of a volume; nil if the volume has changed since the baseline, or cannot be read.
+    func digest(of volume: VolumeID) async throws -> VolumeDigest? {
+        try await withMirror(of: volume) { $0.digest() }
+    }
 
     /// Whether any volume has changed since the baseline. If not, the first pass is consistent. Writes nothing.
     package func findChanges() async throws -> Bool {

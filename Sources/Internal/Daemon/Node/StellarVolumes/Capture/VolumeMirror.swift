@@ -9,38 +9,10 @@ import SystemPackage
 ///     tree/data, tree/seeds   every file of the volume, as a copy or as a placeholder
 ///     inodes/                 another name for each copy and each file with hard links, so that a rename copies nothing
 final class VolumeMirror {
-    enum Source {
-        /// The directory with a volume's `data` and `seeds`.
-        case volume(home: String)
-        /// Becomes `data`. A single file becomes its only entry.
-        case host(HostTree)
-    }
+    private typealias Place = VolumeWalk.Place
 
     /// The files are larger than the limit that was given.
     struct TooLarge: Error {}
-
-    /// A position in the tree.
-    private struct Place {
-        /// See ``FileList/Entry/pathHash``.
-        var hash = 1
-        var depth = 0
-        /// The length of the path, in bytes.
-        var length = 0
-        /// Whether the directory's entries or attributes have changed.
-        var isChanged = false
-        /// Whether the first pass may have missed it, because it or a directory above it was renamed.
-        var isMoved = false
-
-        static let data: Place = Place(hash: 0, depth: 1)
-
-        /// Returns nil for the files beside `data` and `seeds`.
-        func child(_ name: InodeHandle.Name) -> Place? {
-            if depth == 0, strcmp(name, "data") == 0 { return .data }
-            if depth == 0, strcmp(name, "seeds") != 0 { return nil }
-            let hash = name.dropLast().withUnsafeBytes { FileList.hash(self.hash, ArraySlice($0)) }
-            return Place(hash: hash, depth: depth + 1, length: length + name.count, isMoved: isMoved)
-        }
-    }
 
     private struct Record {
         /// The version of the source that the mirror matches; nil if that is uncertain.
@@ -50,19 +22,12 @@ final class VolumeMirror {
         var isDirectory = false
     }
 
-    /// Each level takes stack space and three descriptors.
-    static let maximumDepth = 300
     /// At about 128 bytes of memory for each.
-    private static let maximumFiles = Sandbox.memoryLimit / 128
+    static let maximumFiles = Sandbox.memoryLimit / 128
 
-    private let source: Source
-    /// The only entry of `data`, if the source is a single file.
-    private var onlyFile: InodeHandle.Name?
+    private let walk: VolumeWalk
     private let directory: String
     private let purpose: VolumeCapture.Purpose
-    /// The path hashes of the files to ignore, and of the directories to treat as empty.
-    private let excluded: Set<Int>
-    private let cancellation: CancellationFlag
     /// The versions of all files and directories before the first pass.
     private var baseline: Set<Int> = []
     /// The entries of `tree`, by the hash of their path.
@@ -79,20 +44,13 @@ final class VolumeMirror {
     private(set) var size: UInt64 = 0
 
     var tree: String { "\(directory)/tree" }
+    /// A hash of the baseline; nil once a change has been found.
+    var fingerprint: Int? { hasChanged ? nil : baseline.hashValue }
 
-    init(
-        of source: Source,
-        in directory: String,
-        for purpose: VolumeCapture.Purpose,
-        excluding paths: [String],
-        cancellation: CancellationFlag
-    ) {
-        excluded = Set(paths.map { FileList.hash(ofPath: ArraySlice($0.utf8)) })
-        self.source = source
-        if case .host(let host) = source { onlyFile = host.fileName.map { Array($0.utf8CString) } }
+    init(of walk: VolumeWalk, in directory: String, for purpose: VolumeCapture.Purpose) {
+        self.walk = walk
         self.directory = directory
         self.purpose = purpose
-        self.cancellation = cancellation
     }
 
     // MARK: Reading
@@ -103,32 +61,36 @@ final class VolumeMirror {
     func recordBaseline(sizeLimit: UInt64? = nil) throws -> Duration {
         var wait = Duration.zero
         var length: UInt64 = 0
-        try walkSource { status, place in
+        try walk.run { _, _, status, place in
+            try checkFileCount()
             size &+= status.diskUsage
             if let sizeLimit, status.kind == S_IFREG {
                 length += UInt64(clamping: status.st_size)
                 guard length <= sizeLimit else { throw TooLarge() }
             }
             baseline.insert(status.version(at: place.hash))
-            if !status.isSettled { wait = max(wait, status.timeResolution) }
+            wait = max(wait, status.st_ctim.settlingTime)
         }
         return wait
     }
 
     /// Updates ``hasChanged``.
     func findChanges() throws {
-        try walkSource { status, place in
+        try walk.run { _, _, status, place in
             if !baseline.contains(status.version(at: place.hash)) { hasChanged = true }
         } missed: {
             hasChanged = true
         }
     }
 
-    /// The path hashes of the files above 1 MiB that have changed since the baseline, and have only one name.
+    /// The digest of the source; nil if it has changed since the baseline, or cannot be read.
+    func digest() -> VolumeDigest? { try? VolumeDigest(of: walk, expecting: baseline) }
+
+    /// The path hashes of the large files that have changed since the baseline, and have only one name.
     func busyFiles() throws -> Set<Int> {
         var busy: Set<Int> = []
-        try walkSource { status, place in
-            guard status.kind == S_IFREG, status.st_nlink == 1, status.st_size > 1 << 20 else { return }
+        try walk.run { _, _, status, place in
+            guard status.kind == S_IFREG, status.st_nlink == 1, status.st_size > FileList.largeSize else { return }
             if !baseline.contains(status.version(at: place.hash)) { busy.insert(place.hash) }
         }
         return busy
@@ -137,7 +99,7 @@ final class VolumeMirror {
     /// Makes `watcher` report reads of placeholders. Returns the path hashes of the other files.
     func watchPlaceholders(with watcher: Int32) throws -> Set<Int> {
         var changed: Set<Int> = []
-        try walk(InodeHandle(tree)) { parent, name, status, place in
+        try walk.run(in: InodeHandle(tree)) { parent, name, status, place in
             if status.kind == S_IFDIR {
                 try Errno.check(negated: CStellar_watch_reads(watcher, parent.descriptor, name))
             } else if copies.contains(status.st_ino) {
@@ -149,51 +111,7 @@ final class VolumeMirror {
         return changed
     }
 
-    private func walkSource(visit: (stat, Place) throws -> Void, missed: () -> Void = {}) throws {
-        let (root, place): (InodeHandle, Place) = try openSource()
-        if place.depth > 0, onlyFile == nil { try visit(root.status, place) }
-        try walk(root, at: place, visit: { _, _, status, place in try visit(status, place) }, missed: missed)
-    }
-
-    /// Opens the top directory anew, for its current status.
-    private func openSource() throws -> (InodeHandle, Place) {
-        switch source {
-        case .volume(let home): (try InodeHandle(home), Place())
-        case .host(let host): (try InodeHandle(".", in: host.directory), Place.data)
-        }
-    }
-
-    private func walk(
-        _ parent: InodeHandle,
-        at place: Place = Place(),
-        visit: (InodeHandle, InodeHandle.Name, stat, Place) throws -> Void,
-        missed: () -> Void = {}
-    ) throws {
-        try parent.forEachEntry { name, status in
-            guard let place = included(name, status: status, in: place) else { return }
-            try checkLimits(at: place)
-            try visit(parent, name, status, place)
-            guard status.kind == S_IFDIR else { return }
-            guard let child = try parent.entry(name, listedAs: status) else { return missed() }
-            try walk(child, at: place, visit: visit, missed: missed)
-        }
-    }
-
-    /// The place of a directory's entry; nil if it is not captured.
-    private func included(_ name: InodeHandle.Name, status: stat, in parent: Place) -> Place? {
-        if let onlyFile, parent.depth > 0, name != onlyFile || status.kind != S_IFREG { return nil }
-        guard !excluded.contains(parent.hash), let child = parent.child(name) else { return nil }
-        return status.kind != S_IFDIR && excluded.contains(child.hash) ? nil : child
-    }
-
-    private func checkLimits(at place: Place) throws {
-        try cancellation.check()
-        guard place.length < PATH_MAX, place.depth <= Self.maximumDepth else {
-            throw StellarError(
-                .failedPrecondition,
-                "a path is longer than \(PATH_MAX) bytes or \(Self.maximumDepth) directories; shorten or delete it"
-            )
-        }
+    private func checkFileCount() throws {
         guard max(baseline.count, entries.count + inodes.count) <= Self.maximumFiles else {
             throw StellarError(
                 .failedPrecondition,
@@ -206,7 +124,7 @@ final class VolumeMirror {
 
     /// Runs one round, which only reads what may have changed since the previous one. If `isFrozen`, the result is exact.
     func update(with copier: FileCopier, isFrozen: Bool) throws {
-        let (root, start): (InodeHandle, Place) = try openSource()
+        let (root, start): (InodeHandle, Place) = try walk.openTop()
         var place: Place = start
         let top: String = place.depth == 0 ? tree : "\(tree)/data"
         if round == 0 {
@@ -214,7 +132,7 @@ final class VolumeMirror {
                 try Errno.check(mkdir(path, 0o700))
             }
         }
-        if place.depth > 0, onlyFile == nil, !baseline.contains(root.status.version(at: place.hash)) {
+        if walk.includesTop, !baseline.contains(root.status.version(at: place.hash)) {
             place.isChanged = true
             hasChanged = true
         }
@@ -234,8 +152,8 @@ final class VolumeMirror {
         var isExact = source.status.isSettled
         var isStale = entries[place.hash]?.version != version
         try source.forEachEntry { name, status in
-            guard var child = included(name, status: status, in: place) else { return }
-            try checkLimits(at: child)
+            guard var child = try walk.included(name, status: status, in: place) else { return }
+            try checkFileCount()
             let isDirectory = status.kind == S_IFDIR
             let version = status.version(at: child.hash)
             size &+= status.diskUsage
@@ -327,7 +245,7 @@ final class VolumeMirror {
     }
 
     private func remove(_ name: InodeHandle.Name, from parent: InodeHandle, at place: Place) throws {
-        try cancellation.check()
+        try walk.cancellation.check()
         let isDirectory = entries.removeValue(forKey: place.hash)?.isDirectory == true
         if isDirectory {
             let directory = try InodeHandle(name, in: parent)

@@ -1,4 +1,4 @@
-import StellarState
+import StellarPlanning
 import StellarSystem
 
 /// Measures directories on demand, and remembers the results. It does nothing unless someone asks for a size.
@@ -60,22 +60,27 @@ actor SizeCache {
         return trees.compactMapValues { measurements[$0]?.size }
     }
 
-    func measure(_ tree: Tree) async throws -> UInt64 {
-        let start = clock.now
-        let size = try await sizeOfDirectory(tree.path)
+    /// Measures the trees now, with a function that returns the size of each path.
+    func measure(
+        _ trees: [String: Tree],
+        with body: @Sendable ([String]) async throws -> [String: UInt64]
+    ) async throws -> [String: UInt64] {
+        let sizes: [String: UInt64] = try await body(trees.values.map(\.path).sorted())
         dropExpired()
-        measurements[tree] = Measurement(size: size, time: clock.now, reuseTime: (clock.now - start) * Self.reuseFactor)
-        return size
+        // The time of each tree is unknown, so the next list measures it again, and shows this size if that is slow.
+        for tree in trees.values {
+            measurements[tree] = Measurement(size: sizes[tree.path], time: clock.now, reuseTime: .zero)
+        }
+        return trees.compactMapValues { sizes[$0.path] }
     }
 
     private func work() async {
         while !queue.isEmpty {
             let tree = queue.removeFirst()
             let start = clock.now
-            if (try? await measure(tree)) == nil {
-                let delay = max((clock.now - start) * Self.reuseFactor, Self.retryDelay)
-                measurements[tree] = Measurement(size: nil, time: clock.now, reuseTime: delay)
-            }
+            let size: UInt64? = try? await sizeOfDirectory(tree.path)
+            let reuseTime: Duration = max((clock.now - start) * Self.reuseFactor, size == nil ? Self.retryDelay : .zero)
+            measurements[tree] = Measurement(size: size, time: clock.now, reuseTime: reuseTime)
             pending.remove(tree)
         }
         workers -= 1

@@ -1,18 +1,25 @@
-import FoundationEssentials
 import Glibc
 import StellarAgent
 import StellarCore
+import StellarPlanning
 import StellarState
 import StellarSystem
+import Synchronization
 
 /// The statuses, the trash and the atomic changes of the volumes in a ``VolumeFolders``. All methods block, and must not run
-/// concurrently. Nothing is cached, because the disk may be unmounted at any time.
+/// concurrently. Every call reads the disk, because it may be unmounted at any time.
 ///
 /// Data and status change together because they share a directory, which is renamed as a whole. A directory gets its
 /// `trash.json` before it is displaced, so ``rescueDisplaced()`` can take it to the trash after a crash.
 struct VolumeDisk: Sendable {
     /// Enough for many status files and directories.
     private static let reserveSize = 1 << 20
+
+    private static let maximumFileSize: Int = 4 << 20
+    /// The latest content of each file that was read, with its value. Each change reads all of an app's files, and decoding
+    /// them takes far longer than that.
+    private static let decoded: Mutex<[String: (bytes: [UInt8], value: any StoredValue)]> = Mutex([:])
+    private static let maximumDecoded: Int = 4096
 
     let folders: VolumeFolders
 
@@ -269,7 +276,14 @@ struct VolumeDisk: Sendable {
     }
 
     private func read<Value: StoredValue>(_ path: String) -> Value? {
-        FileManager.default.contents(atPath: path).flatMap { Value(Array($0)) }
+        guard let bytes = ProcFile.bytes(path, limit: Self.maximumFileSize) else { return nil }
+        if let known = Self.decoded.withLock({ $0[path] }), known.bytes == bytes { return known.value as? Value }
+        guard let value = Value(bytes) else { return nil }
+        Self.decoded.withLock { decoded in
+            if decoded.count >= Self.maximumDecoded { decoded = [:] }
+            decoded[path] = (bytes, value)
+        }
+        return value
     }
 
     private func write(_ bytes: [UInt8], to path: String) throws {

@@ -158,20 +158,42 @@ package struct VolumeFolders: Sendable {
 
     /// The disk space that a directory uses, in bytes.
     package static func size(ofDirectory path: String, excluding excluded: [String] = []) async throws -> UInt64 {
-        try await measure(path, options: excluded.map { "--exclude=\($0)" } + ["--block-size=1"])
-    }
-
-    /// The number of inodes that a directory uses.
-    package static func inodes(ofDirectory path: String) async throws -> UInt64 {
-        try await measure(path, options: ["--inodes"])
-    }
-
-    private static func measure(_ path: String, options: [String]) async throws -> UInt64 {
-        let arguments = options + ["-s", "--", path]
-        let end = try await Sandbox(readable: [path]).run("du", arguments)
-        guard let size = end.output.split(separator: "\t").first.flatMap({ UInt64($0) }) else {
-            throw StellarError(.failedPrecondition, "cannot measure \(path): \(end.reason)")
+        let options: [String] = excluded.map { "--exclude=\($0)" } + ["--block-size=1"]
+        guard let size = try await measure([path], in: path, options: options)[path] else {
+            throw StellarError(.failedPrecondition, "cannot measure \(path)")
         }
         return size
+    }
+
+    /// The disk space that each of some directories below `parent` uses, in bytes. One that has vanished is left out.
+    package static func sizes(of paths: [String], in parent: String) async throws -> [String: UInt64] {
+        try await measure(paths, in: parent, options: ["--block-size=1"])
+    }
+
+    /// Like ``sizes(of:in:)``, but counts inodes.
+    package static func inodes(of paths: [String], in parent: String) async throws -> [String: UInt64] {
+        try await measure(paths, in: parent, options: ["--inodes"])
+    }
+
+    /// Starting a sandbox takes longer than measuring most volumes, so each one gets as many paths as safely fit in a command.
+    private static func measure(
+        _ paths: [String],
+        in parent: String,
+        options: [String]
+    ) async throws -> [String: UInt64] {
+        let batchSize: Int = 200
+        var results: [String: UInt64] = [:]
+        for start in stride(from: 0, to: paths.count, by: batchSize) {
+            let arguments: [String] = options + ["--null", "-s", "--"] + paths[start...].prefix(batchSize)
+            let end: HostProgram.End = try await Sandbox(readable: [parent]).run("du", arguments)
+            guard !end.output.isEmpty else {
+                throw StellarError(.failedPrecondition, "cannot measure \(paths[start]): \(end.reason)")
+            }
+            for line in end.output.split(separator: "\0") {
+                let fields: [Substring] = line.split(separator: "\t", maxSplits: 1)
+                if fields.count == 2 { results[String(fields[1])] = UInt64(fields[0]) }
+            }
+        }
+        return results
     }
 }

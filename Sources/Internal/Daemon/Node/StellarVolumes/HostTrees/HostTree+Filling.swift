@@ -171,7 +171,7 @@ extension HostTree {
 
 extension InodeHandle {
     fileprivate static func check(depth: Int) throws {
-        guard depth <= VolumeMirror.maximumDepth else { throw Errno.fileNameTooLong }
+        guard depth <= VolumeWalk.maximumDepth else { throw Errno.fileNameTooLong }
     }
 
     /// Opens a directory, after creating it if it is missing.
@@ -187,7 +187,7 @@ extension InodeHandle {
 
     /// Whether it is or contains anything but directories, outside the given relative paths.
     fileprivate func hasFiles(besides paths: Set<String> = [], depth: Int = 0) throws -> Bool {
-        guard status.kind == S_IFDIR, depth <= VolumeMirror.maximumDepth else { return true }
+        guard status.kind == S_IFDIR, depth <= VolumeWalk.maximumDepth else { return true }
         struct Found: Error {}
         do {
             try forEachEntry { name, _ in

@@ -134,14 +134,18 @@ package struct SeedStore: Sendable {
         let names = try Disk.names(in: directory)
         var unused = Set(names).subtracting(["applied", "protected", "replaced", "untracked"])
         unused.subtract(paths("protected").map { String(decoding: SeedTree.key(displacedAt: $0), as: UTF8.self) })
+        var previous: SeedManifest?
         for name in names where name.hasSuffix(".manifest") {
             let digest = String(name.prefix { $0 != "." })
             let age = time(nil) - (store.status(of: Array(name.utf8))?.st_mtim.tv_sec ?? 0)
             guard digests.contains(digest) || digest == applied || age < Self.gracePeriod else { continue }
             unused.subtract([name, "\(digest).forced", "\(digest).decided"])
-            for entry in manifest(digest)?.entries ?? [] {
+            guard let kept = manifest(digest) else { continue }
+            // Seeds have most files in common, and those of the previous one have been handled.
+            for entry in SeedChange.all(from: previous, to: kept).compactMap(\.new) {
                 unused.remove(String(decoding: SeedTree.key(entry), as: UTF8.self))
             }
+            previous = kept
         }
         for name in unused { unlinkat(store.descriptor, name, 0) }
     }

@@ -100,14 +100,16 @@ struct SeedTree {
     /// Whether the volume has the files of `manifest` and no others.
     func equals(_ manifest: SeedManifest) -> Bool {
         var unseen = manifest.entries.count - 1
+        var current: (path: SeedManifest.Path, directory: OpenDirectory?) = ([], root)
         return manifest.entries.allSatisfy { entry in
             if entry.kind == .directory {
                 guard let names = root.directory(at: entry.path)?.names(limit: unseen + 1) else { return false }
                 unseen -= names.count
                 return unseen >= 0
             }
-            guard let parent = root.directory(at: entry.path.parent), let status = parent.status(of: entry.path.name)
-            else { return false }
+            let path: SeedManifest.Path = entry.path.parent
+            if path != current.path { current = (path, root.directory(at: path)) }
+            guard let parent = current.directory, let status = parent.status(of: entry.path.name) else { return false }
             return status.st_size == entry.size && status.times.modified == entry.modified
                 || Self.matches(entry, entry.path.name, in: parent)
         }

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import StellarCore
+import StellarPlanning
 import StellarRuntime
-import StellarState
 import StellarSystem
 import StellarTransfer
 

@@ -27,14 +27,18 @@ struct FileList {
     private(set) var entries: [Entry] = []
     /// Disk space in bytes.
     private(set) var size: UInt64 = 0
-    /// The latest change time, in seconds since 1970.
-    private(set) var newestChange = 0
+    /// The wait after which every change to an entry gives it another version.
+    private(set) var settlingTime: Duration = .zero
+    /// The latest change time of a large file, in seconds since 1970; nil if there is no large file.
+    private(set) var newestLargeChange: Int?
 
     private var directories: [Entry] = []
     private var names: [UInt8] = []
     /// The indexes of the directories that find(1) is in, outermost first.
     private var ancestors: [Int32] = []
 
+    /// In bytes. A larger file is worth leaving to the final pass if it keeps changing.
+    static let largeSize: Int = 1 << 20
     /// About how much memory a transfer needs for each entry, in bytes.
     private static let entryCost = 128
 
@@ -91,7 +95,9 @@ struct FileList {
             ancestors.append(Int32(directories.count))
             directories.append(entry)
         } else {
-            newestChange = max(newestChange, Self.number(fields[4]))
+            let changed: timespec = Self.time(fields[4])
+            settlingTime = max(settlingTime, changed.settlingTime)
+            if diskUsage > Self.largeSize { newestLargeChange = max(newestLargeChange ?? 0, changed.tv_sec) }
             entries.append(entry)
         }
     }
@@ -119,6 +125,12 @@ struct FileList {
         hasher.combine(earlier)
         bytes.withUnsafeBytes { hasher.combine(bytes: $0) }
         return hasher.finalize()
+    }
+
+    /// Reads the start of `SECONDS.FRACTION:INODE`. find(1) prints at least nine digits of the fraction.
+    static func time(_ text: ArraySlice<UInt8>) -> timespec {
+        let fraction: ArraySlice<UInt8> = text.drop { $0 != UInt8(ascii: ".") }.dropFirst().prefix(9)
+        return timespec(tv_sec: number(text), tv_nsec: number(fraction))
     }
 
     /// The integer part of a decimal number; 0 if it is negative.

@@ -10,15 +10,27 @@ import Synchronization
 package protocol TransferReceiver: Sendable {
     /// The token of the transfer that wrote the receiver's existing copy. Empty if that is unknown, nil if it has no copy.
     func snapshot() async throws -> String?
+    /// Describes the connection to the receiver.
+    func link() async throws -> TransferLink
+    /// Measures the bytes per second that the connection takes. It may stop early below ``TransferLink/wholeFileRate``.
+    func measureRate() async throws -> Double
+    /// See ``HostVolumes/digest(of:snapshot:token:)``.
+    func digest(ofSnapshot snapshot: String) async throws -> [UInt8]?
     /// Runs a step. A list is sent to `output` as paths that each end with a zero byte.
-    func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws
+    func run(
+        _ step: TransferStep,
+        mode: TransferMode,
+        input: @escaping ByteSource,
+        output: @escaping ByteSink
+    )
+        async throws
 }
 
 extension TransferReceiver {
     /// Throws unless the receiver has room for `bytes` more.
     func checkRoom(for bytes: UInt64) async throws {
         let message = Mutex<ByteBuffer?>(ByteBuffer(integer: bytes))
-        try await run(.checkRoom, input: { message.withLock { $0.take() } }, output: { _ in })
+        try await run(.checkRoom, mode: TransferMode(), input: { message.withLock { $0.take() } }, output: { _ in })
     }
 }
 
@@ -26,18 +38,20 @@ extension VolumeFolders {
     /// Runs a step of a transfer on the receiving node. It fails if the disk reaches its reserve.
     package func receive(
         _ step: TransferStep,
+        mode: TransferMode = TransferMode(),
         of id: VolumeID,
         token: String,
         input: @escaping ByteSource,
         output: @escaping ByteSink
     ) async throws {
         try await withRoom(for: 0, describedAs: "volume \(id)") {
-            try await run(step, of: id, token: token, input: input, output: output)
+            try await run(step, mode: mode, of: id, token: token, input: input, output: output)
         }
     }
 
     private func run(
         _ step: TransferStep,
+        mode: TransferMode,
         of id: VolumeID,
         token: String,
         input: @escaping ByteSource,
@@ -48,7 +62,8 @@ extension VolumeFolders {
             (try stage(id, token: token), Self.isDirectory(copy))
         }
         func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
-            let arguments = TransferStep.receiverOptions + step.options + options + [".", "\(target)/"]
+            let common: [String] = TransferStep.receiverOptions + step.options + mode.options
+            let arguments: [String] = common + options + [".", "\(target)/"]
             let result = try await sandbox.relay("rsync", arguments, input: input, output: output)
             guard step.accepts(status: result.status) else { throw result.failure }
         }
@@ -59,17 +74,22 @@ extension VolumeFolders {
                 throw StellarError(.failedPrecondition, "invalid size")
             }
             try await checkRoom(for: size, describedAs: "volume \(id)")
+        case .discard: while try await input() != nil {}
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
             try await blocking(evenIfCancelled: true) { try Self.flush(target) }
             return try await list(in: target, ["-links", "1", "-size", "+1M"], output)
         case .copyChanged where hasCopy:
-            try await rsync(into: target, ["--copy-dest", copy], in: Sandbox(writable: [target], readable: [copy]))
+            try await rsync(
+                into: target,
+                ["--copy-dest", copy],
+                in: mode.sandbox(writable: [target], readable: [copy])
+            )
         case .copyRest where hasCopy, .copyRestByChecksum where hasCopy:
             // Hard links cannot cross mounts, so both trees must be in one directory that holds no other volume.
             let incoming = "\(home(id))/\(Self.incomingPrefix)\(token)"
             try await Self.moving(target, to: incoming) {
-                try await rsync(into: incoming, ["--link-dest", copy], in: Sandbox(writable: [home(id)]))
+                try await rsync(into: incoming, ["--link-dest", copy], in: mode.sandbox(writable: [home(id)]))
             }
         case .copySeeds:
             try await blocking(evenIfCancelled: true) { try create(".staging", token, "\(id)", "seeds") }
@@ -77,9 +97,9 @@ extension VolumeFolders {
             try await rsync(
                 into: new,
                 earlier.flatMap { ["--copy-dest", $0] },
-                in: Sandbox(writable: [new], readable: earlier)
+                in: mode.sandbox(writable: [new], readable: earlier)
             )
-        default: try await rsync(into: target, in: Sandbox(writable: [target]))
+        default: try await rsync(into: target, in: mode.sandbox(writable: [target]))
         }
     }
 

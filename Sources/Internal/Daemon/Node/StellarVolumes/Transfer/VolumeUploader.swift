@@ -1,8 +1,6 @@
-import CStellarLinux
 import Glibc
-import NIOCore
+package import StellarAgent
 package import StellarCore
-import StellarRuntime
 import StellarSystem
 import StellarTransfer
 import Synchronization
@@ -23,17 +21,22 @@ package final class VolumeUploader: Sendable {
         var token: String
         /// See ``FileList/Entry/version``.
         var versions: Set<Int>
+        /// See ``VolumeCapture/fingerprint(of:)``. A move has no capture, and so no fingerprint.
+        var fingerprint: Int?
+        var link: TransferLink = TransferLink()
         /// The staged files that may be updated in place, by ``FileList/Entry/pathHash``.
         var overwritable: Set<Int> = []
         /// The files that the first pass left to the final one, by ``FileList/Entry/pathHash``.
         var deferred: Set<Int> = []
+
+        /// The parts that the next transfer needs.
+        var completed: Baseline { Baseline(token: token, versions: versions, fingerprint: fingerprint) }
     }
 
-    /// The coarsest resolution of file times, plus a margin.
-    private static let timeResolution = Duration.milliseconds(1100)
+    /// Long enough for a busy database to write to most of the files that it is using.
+    private static let observationTime: Duration = .seconds(1)
     /// Limits the files that a first pass skips, because rsync matches every path against each exclusion.
     private static let maximumDeferred = 200
-    private static let progressInterval = Duration.milliseconds(250)
 
     private let folders: VolumeFolders
     private let unfinished = Mutex<[Route: Baseline]>([:])
@@ -60,9 +63,34 @@ package final class VolumeUploader: Sendable {
     ) async throws -> Result {
         try await VolumeCapture.with(volumes, in: folders) { capture in
             captures.withLock { $0[token] = capture }
-            defer { captures.withLock { $0[token] = nil } }
+            defer {
+                captures.withLock { $0[token] = nil }
+                unfinished.withLock { $0 = $0.filter { $0.value.token != token } }
+            }
             return try await body(capture)
         }
+    }
+
+    /// See `VolumeBackend.findEqualData(of:on:token:)`.
+    ///
+    /// A transfer read the volume after its fingerprint was taken. If that is still the same, nothing has been written since.
+    /// The receiver's digest then shows that it has the same names and attributes.
+    package func findEqualData(
+        of volume: VolumeID,
+        on node: String,
+        receiver: any TransferReceiver,
+        token: String
+    ) async throws -> EqualData? {
+        let route: Route = Route(volume: volume, node: node)
+        let staged: Baseline? = unfinished.withLock { $0[route] }.flatMap { $0.token == token ? $0 : nil }
+        guard let baseline = staged ?? finished.withLock({ $0[route] }), baseline.deferred.isEmpty,
+            let capture = captures.withLock({ $0[token] }), let fingerprint = await capture.fingerprint(of: volume),
+            fingerprint == baseline.fingerprint
+        else { return nil }
+        async let copy: [UInt8]? = receiver.digest(ofSnapshot: baseline.token)
+        guard let current = try await capture.digest(of: volume), try await copy == current.bytes else { return nil }
+        finished.withLock { $0[route] = baseline.completed }
+        return EqualData(snapshot: baseline.token, size: current.size)
     }
 
     /// Runs one pass. The final pass leaves an exact copy in the staging directory. Without a capture, the volume must not
@@ -80,18 +108,30 @@ package final class VolumeUploader: Sendable {
     ) async throws -> UInt64 {
         let route = Route(volume: volume, node: node)
         let capture = captures.withLock { $0[token] }
-        @Sendable func run(from home: String, _ body: (Pass, FileList) async throws -> Void) async throws -> UInt64 {
+        @Sendable func run(
+            from home: String,
+            over link: TransferLink,
+            _ body: (TransferPass, FileList) async throws -> Void
+        ) async throws -> UInt64 {
             let files = try await FileList(of: "\(home)/data", isChanging: !isFinal)
-            let pass = Pass(files: files, receiver: receiver, progress: progress)
+            let pass: TransferPass = TransferPass(
+                files: files,
+                receiver: receiver,
+                link: link,
+                isBackground: capture != nil,
+                progress: progress
+            )
             try await body(pass, files)
             if VolumeFolders.isDirectory("\(home)/seeds") { try await pass.run(.copySeeds, from: "\(home)/seeds") }
             pass.reportProgress()
             return files.size
         }
         guard isFinal else {
-            return try await run(from: folders.home(volume)) { pass, files in
+            let fingerprint: Int? = await capture?.fingerprint(of: volume)
+            let link: TransferLink = try await receiver.link()
+            return try await run(from: folders.home(volume), over: link) { pass, files in
                 let deferred = try await firstPass(pass, files: files, since: finished.withLock { $0[route] }) {
-                    try await capture?.busyFiles(of: volume) ?? []
+                    try await busyFiles(among: files, of: volume, in: capture)
                 }
                 let overwritable = try await pass.list(.flush)
                 let versions = Set(files.entries.map(\.version))
@@ -99,47 +139,66 @@ package final class VolumeUploader: Sendable {
                     $0[route] = Baseline(
                         token: token,
                         versions: versions,
+                        fingerprint: fingerprint,
+                        link: pass.link,
                         overwritable: overwritable,
                         deferred: deferred
                     )
                 }
             }
         }
-        guard let baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
-            throw StellarError(.failedPrecondition, "volume \(volume) was replaced during the transfer; try again")
-        }
+        let baseline: Baseline = try takeFirstPass(on: route, token: token)
         let size: UInt64
         if let capture {
             size = try await capture.read(volume) { [self] tree in
-                _ = try await run(from: tree.directory) { pass, files in
+                _ = try await run(from: tree.directory, over: baseline.link) { pass, files in
                     let changed = files.entries.filter { tree.changed.contains($0.pathHash) }
                     try await finalPass(pass, changed: changed, since: baseline)
                 }
                 return tree.size
             }
         } else {
-            size = try await run(from: folders.home(volume)) { pass, files in
+            size = try await run(from: folders.home(volume), over: baseline.link) { pass, files in
                 let changed = files.entries.filter { !baseline.versions.contains($0.version) }
                 try await finalPass(pass, changed: changed, since: baseline)
             }
         }
-        finished.withLock { $0[route] = Baseline(token: token, versions: baseline.versions) }
+        finished.withLock { $0[route] = baseline.completed }
         return size
+    }
+
+    private func takeFirstPass(on route: Route, token: String) throws -> Baseline {
+        guard let baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
+            throw StellarError(
+                .failedPrecondition,
+                "volume \(route.volume) was replaced during the transfer; try again"
+            )
+        }
+        return baseline
+    }
+
+    /// Finds the large files that have changed since a capture began. If one was written lately, it first waits for more writes.
+    private func busyFiles(
+        among files: FileList,
+        of volume: VolumeID,
+        in capture: VolumeCapture?
+    ) async throws -> Set<Int> {
+        guard let capture, let newest = files.newestLargeChange else { return [] }
+        if newest >= time(nil) - 2 { try await Task.sleep(for: Self.observationTime) }
+        return try await capture.busyFiles(of: volume)
     }
 
     /// - Parameter busyFiles: finds the files that the final pass must send in any case.
     /// - Returns: those of them that this pass has skipped, so that a busy database is sent only once.
     private func firstPass(
-        _ pass: Pass,
+        _ pass: TransferPass,
         files: FileList,
         since earlier: Baseline?,
         busyFiles: () async throws -> Set<Int>
     ) async throws -> Set<Int> {
         // After these two steps, every write gives its file a change time other than the listed one. A write through mmap(2)
         // only does so if the page is clean.
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        if files.newestChange >= now.tv_sec - 2 { try await Task.sleep(for: Self.timeResolution) }
+        try await Task.sleep(for: files.settlingTime)
         try await blocking(evenIfCancelled: true) { try VolumeFolders.flush(pass.source) }
 
         let busy = try await busyFiles()
@@ -173,7 +232,7 @@ package final class VolumeUploader: Sendable {
         return deferred
     }
 
-    private func finalPass(_ pass: Pass, changed: [FileList.Entry], since baseline: Baseline) async throws {
+    private func finalPass(_ pass: TransferPass, changed: [FileList.Entry], since baseline: Baseline) async throws {
         func isDeferred(_ file: FileList.Entry) -> Bool { file.isRegular && baseline.deferred.contains(file.pathHash) }
         // `copyChanged` tolerates errors. If it had any, `replace` sends its files again.
         let isComplete = try await pass.run(.copyChanged, files: changed.filter(isDeferred))
@@ -182,106 +241,5 @@ package final class VolumeUploader: Sendable {
         try await pass.run(.overwrite, files: Array(changed[..<split]))
         try await pass.run(.replace, files: Array(changed[split...]))
         try await pass.run(.finish)
-    }
-
-    /// Runs the steps of one pass, and counts the bytes that they send.
-    private final class Pass: Sendable {
-        private let allFiles: FileList
-        var source: String { allFiles.directory }
-        let receiver: any TransferReceiver
-        private let progress: @Sendable (UInt64) -> Void
-        private let sent = Mutex((bytes: UInt64(0), nextReport: ContinuousClock.now))
-
-        init(files: FileList, receiver: any TransferReceiver, progress: @escaping @Sendable (UInt64) -> Void) {
-            allFiles = files
-            self.receiver = receiver
-            self.progress = progress
-        }
-
-        func reportProgress() { progress(sent.withLock { $0.bytes }) }
-
-        private func count(_ bytes: Int) {
-            let isDue = sent.withLock { sent in
-                sent.bytes += UInt64(bytes)
-                guard sent.nextReport <= .now else { return false }
-                sent.nextReport = .now + VolumeUploader.progressInterval
-                return true
-            }
-            if isDue { reportProgress() }
-        }
-
-        /// Returns the ``FileList/Entry/pathHash`` of each file that the receiver lists.
-        func list(_ step: TransferStep) async throws -> Set<Int> {
-            let received = Mutex((splitter: RecordSplitter(), hashes: Set<Int>()))
-            try await receiver.run(step, input: { nil }) { bytes in
-                try received.withLock { state in
-                    for path in try state.splitter.records(in: bytes) {
-                        state.hashes.insert(FileList.hash(ofPath: path))
-                    }
-                }
-            }
-            return received.withLock { $0.hashes }
-        }
-
-        /// - Parameter asPatterns: starts each path with a slash, which stands for the top of the volume.
-        private func write(_ files: [FileList.Entry], asPatterns: Bool, to pipes: HostProgram.Pipes) async throws {
-            var rest = files[...]
-            try await pipes.feed {
-                var chunk = ByteBuffer()
-                while chunk.readableBytes < 1 << 16, let file = rest.popFirst() {
-                    chunk.writeBytes(allFiles.path(of: file).dropFirst(asPatterns ? 1 : 0) + [0])
-                }
-                return chunk.readableBytes > 0 ? chunk : nil
-            }
-        }
-
-        /// Runs rsync on both nodes.
-        ///
-        /// - Parameter files: nil for the whole volume, except for `skipped`.
-        /// - Returns: false if rsync skipped a file that still exists.
-        @discardableResult
-        func run(
-            _ step: TransferStep,
-            files: [FileList.Entry]? = nil,
-            skipping skipped: [FileList.Entry] = [],
-            from directory: String? = nil
-        ) async throws -> Bool {
-            guard files?.isEmpty != true else { return true }
-            let pipes = try await HostProgram.Pipes()
-            defer { pipes.close() }
-            let source = directory ?? source
-            let exclusion = skipped.isEmpty ? [] : TransferStep.exclusionOptions
-            let selection = files == nil ? exclusion : TransferStep.listOptions
-            let arguments = step.options + selection + TransferStep.senderOptions + ["\(source)/", "receiver:."]
-            let names = try await HostProgram.Pipes()
-            defer { names.close() }
-            async let end = Sandbox(readable: [source]).run("rsync", arguments, pipes: names, channel: pipes)
-            async let _ = try? write(files ?? skipped, asPatterns: files == nil, to: names)
-            async let _ = { while (try? await names.output.next()) != nil {} }()
-            // If the local rsync never started, its error is the cause of the remote one.
-            var remoteError: (any Error)?
-            do {
-                try await receiver.run(step) {
-                    let bytes = try await pipes.output.next()
-                    self.count(bytes?.readableBytes ?? 0)
-                    return bytes
-                } output: {
-                    // A write fails if rsync has exited, which its status explains.
-                    try? await pipes.input.write($0)
-                }
-            } catch {
-                remoteError = error
-            }
-            pipes.input.end()
-            pipes.output.stopReading()
-            if let error = remoteError as? StellarError, error.code == .resourceExhausted { throw error }
-            let result = try await end
-            // These statuses only say that the connection broke.
-            if let remoteError, step.accepts(status: result.status) || [10, 12, 13].contains(result.status) {
-                throw remoteError
-            }
-            guard step.accepts(status: result.status) else { throw result.failure }
-            return result.status != 23
-        }
     }
 }

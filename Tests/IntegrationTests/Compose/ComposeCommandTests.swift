@@ -1,0 +1,149 @@
+import StellarTestKit
+import Testing
+
+/// `stop`, `run`, `cp` and one-time work have Docker's effect. Each check reads the containers' files.
+@Suite(
+    .tags(.full, .checksData),
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox),
+    .timeLimit(.minutes(15))
+)
+struct ComposeCommandTests {
+    /// `says TEXT ARGUMENT...` expects that output from sctl, and `holds SERVICE FILE TEXT` waits for those lines in a file.
+    private static let functions = #"""
+        exec 2>&1; set -x
+        says() { text=$1; shift; sctl "$@" >~/out 2>&1 || true; cat ~/out; grep -qF -e "$text" ~/out; }
+        holds() { for _ in $(seq 100); do [ "$(sctl exec $1 cat $2 | xargs)" != "$3" ] || return 0; sleep 0.3; done; false; }
+
+        """#
+
+    /// - Parameter services: They can use the anchor `base`.
+    private static func withProject(
+        _ services: String,
+        nodes: Int = 1,
+        _ body: @escaping @Sendable (StellarCluster.Node, _ run: (String) async throws -> Void) async throws -> Void
+    ) async throws {
+        try await StellarCluster.withBusybox(nodes) { _, node, busybox in
+            try await node.writeCompose(
+                """
+                x-base: &base {image: \(busybox), stop_signal: KILL, x-stellar: {update: {min_healthy_time: 0s}}}
+                volumes: {data: {}}
+                services:
+                \(services)
+                """
+            )
+            try await body(node) { try await node.inProject(functions + $0) }
+        }
+    }
+
+    @Test func onlyDownAndAnUpdateDiscardAContainersFiles() async throws {
+        let services = """
+              web: {<<: *base, command: sh -c 'echo start >>/log; exec sleep 9999', environment: [V=1], restart: 'no'}
+            """
+        try await Self.withProject(services, nodes: 2) { node, run in
+            try await run(
+                """
+                sed -i 's/restart:/scale: 2, &/' compose.yaml; sctl up -d
+                says 'web.0: stopped on' stop --yes; sctl start; holds web.0 /log 'start start'; holds web.1 /log 'start start'
+                sctl stop web; echo edited >log; sctl cp log web.1:/log; sctl cp web.0:/log copy; test $(wc -l <copy) = 2
+                """
+            )
+            await node.stop()
+            try await node.start()
+            try await run(
+                """
+                sctl up -d; holds web.0 /log 'start start start'; holds web.1 /log 'edited start'
+                sctl stop --yes; sctl down --yes; sctl start; holds web.0 /log start; holds web.1 /log start
+                sctl stop --yes; sed -i s/V=1/V=2/ compose.yaml; sctl up -d; holds web.0 /log start
+                sctl stop --yes; sctl rm --yes
+                """
+            )
+            try await eventually("no container is left") {
+                try await !node.ctr("containers", "ls", "-q").contains("site.")
+            }
+        }
+    }
+
+    @Test func cpNeedsNeitherAProcessNorTar() async throws {
+        let services = """
+              web: {<<: *base, command: busybox sh -c 'test ! -e /data/broken && exec sleep 9999', volumes: ['data:/data'], restart: always}
+            """
+        try await Self.withProject(services) { _, run in
+            try await run(
+                """
+                sctl up -d; mkdir -p tree/in; echo one >tree/in/file; ln -s in/file tree/link
+                sctl exec web sh -c 'ln -s /data /way; rm /bin/sh'
+                sctl cp tree web:/way; holds web /data/tree/link one
+                sctl cp web:/way/tree back; diff -r --no-dereference tree back
+                if sctl cp web:/missing none || sctl cp web:/proc/1/environ none || test -e none; then exit 1; fi
+                sctl exec web touch /data/broken; sctl restart web || true
+                echo fixed >note; sctl cp note web:/data/; sctl cp web:/data/note again; cmp note again
+                """
+            )
+        }
+    }
+
+    @Test func runNeedsNoDeploy() async throws {
+        let services = """
+              db: {<<: *base, command: sh -c 'echo db >/tmp/index.html; exec httpd -f -h /tmp', expose: [80]}
+              web: {<<: *base, command: sleep 9999, environment: [V=one], volumes: ['data:/data', './conf:/conf']}
+              tool: {<<: *base, command: wget -qO- db, depends_on: [db], profiles: [tools]}
+              root: {<<: *base, command: 'true', privileged: true, profiles: [tools]}
+            """
+        try await Self.withProject(services, nodes: 2) { _, run in
+            try await run(
+                #"""
+                mkdir conf; echo first >conf/file
+                says '--allow privileges' run root; sctl run --allow privileges root
+                sctl run web sh -c 'cat /conf/file >/data/key'; test -z "$(sctl ls -o name)"
+                test "$(sctl run tool)" = db
+                says 'the app becomes privileged' run --allow privileges root
+                sctl up -d; holds web /data/key first
+                sed -i s/V=one/V=two/ compose.yaml; echo second >conf/file
+                says 'differs in its variables' run web true; test $(sctl run web sh -c 'echo $V') = one
+                test $(sctl run --build web sh -c 'echo $V') = two
+                holds web /conf/file first; test $(sctl exec web sh -c 'echo $V') = one
+                sctl down --yes; test $(sctl run web cat /data/key) = first; test "$(sctl run tool)" = db
+                """#
+            )
+        }
+    }
+
+    @Test func onlyAnonymousVolumesAreRenewed() async throws {
+        let services = """
+              web: {<<: *base, command: sh -c 'echo a | tee -a /data/log >>/cache/log; exec sleep 9999', volumes: ['data:/data', /cache]}
+              other: {<<: *base, command: sleep 9999}
+            """
+        try await Self.withProject(services) { _, run in
+            try await run(
+                """
+                sctl up -d; sctl up -d --force-recreate; holds web /cache/log 'a a'
+                says 'would go to the trash' up -d -V --dry-run
+                sctl up -d -V; holds web /cache/log a; holds web /data/log 'a a a'
+                sctl rm -v --yes web; sctl up -d; holds web /cache/log a; holds web /data/log 'a a a a'
+                sctl rm -v --yes; test -z "$(sctl volumes list -o name)"
+                sctl volumes undelete site; sctl up -d; holds web /cache/log 'a a'; holds web /data/log 'a a a a a'
+                """
+            )
+        }
+    }
+
+    @Test func oneTimeWorkSurvivesAMoveAndLapsesWithItsStore() async throws {
+        let services = """
+              cache: {<<: *base, command: nc -ll -p 80 -e sh -c 'echo warm >>/log', environment: [V=1]}
+              warm: {<<: *base, command: sh -c 'until nc cache 80; do sleep 0.1; done', depends_on: [cache]}
+              front: {<<: *base, command: sleep 9999, depends_on: {warm: {condition: service_completed_successfully}}}
+              seed: {<<: *base, command: sh -c 'echo seed >>/data/log', volumes: ['data:/data'], restart: 'no'}
+              web: {<<: *base, command: sleep 9999, volumes: ['data:/data']}
+            """
+        try await Self.withProject(services, nodes: 2) { _, run in
+            try await run(
+                """
+                sctl up -d; holds web /data/log seed; holds cache /log warm
+                for node in node-0 node-1 node-0; do sctl volumes move site.data --to $node || test $node = node-0; done
+                sctl volumes list | grep node-0; sleep 2; holds web /data/log seed
+                sed -i s/V=1/V=2/ compose.yaml; sctl up -d; holds cache /log warm
+                """
+            )
+        }
+    }
+}
