@@ -5,7 +5,8 @@
 # Each version is built beforehand, so both times include a build from the cache, and the app's startup.
 #
 #   BUILDER   docker (with the containerd image store; the default), docker-classic, podman or buildah
-#   LINK      local, or slow: a 20 Mbit/s uplink with a round trip of 50 ms (default: both). The first deploy uses the first.
+#   LINK      local; slow, a 20 Mbit/s uplink with a round trip of 50 ms; or far, 200 Mbit/s with the same round trip.
+#             Give one or two (default: local slow). The first deploy uses the first.
 #
 # The first run downloads a Debian system and Python packages to .build/edit.
 set -euo pipefail
@@ -14,7 +15,7 @@ help_if_requested "$@"
 builder=${1:-docker}
 links=("${@:2}")
 [ $# -gt 1 ] || links=(local slow)
-[[ "$builder ${links[*]}" =~ ^(docker|docker-classic|podman|buildah)(\ local|\ slow){1,2}$ ]] || fail "unknown argument; see --help"
+[[ "$builder ${links[*]}" =~ ^(docker|docker-classic|podman|buildah)(\ local|\ slow|\ far){1,2}$ ]] || fail "unknown argument; see --help"
 tool=${builder%-classic}
 cache=$root/.build/edit
 packages=(flask numpy pandas scipy)
@@ -47,7 +48,7 @@ END
     echo "services: {web: {image: '$image', $settings}}" > registry.yaml
 }
 
-# The laptop reaches the lab's hub through the devices `local` and `slow`. The Docker server is on the hub's bridge.
+# The laptop reaches the lab's hub through the devices `local`, `slow` and `far`. The Docker server is on the hub's bridge.
 connect() {
     local hub=${prefix}hub link number=0
     ip netns add "$laptop"
@@ -56,10 +57,14 @@ connect() {
     inside ip address add 10.77.0.200/24 dev eth0
     inside ip link set eth0 up
     ip -n "$hub" link add to-local type veth peer name local netns "$laptop"
-    echo 50 0 > "$work/quality"
-    nsenter --net="/run/netns/$hub" /usr/bin/python3 "$root/scripts/lab/uplink.py" "$work" to-slow slow > /dev/null 2>&1
-    ip -n "$hub" link set dev slow netns "$laptop"
-    for link in local slow; do
+    mkdir "$work"/{slow,far}
+    echo 50 0 > "$work/slow/quality"
+    echo 50 0 200 > "$work/far/quality"
+    for link in slow far; do
+        nsenter --net="/run/netns/$hub" /usr/bin/python3 "$root/scripts/lab/uplink.py" "$work/$link" "to-$link" "$link" > /dev/null 2>&1
+        ip -n "$hub" link set dev "$link" netns "$laptop"
+    done
+    for link in local slow far; do
         number=$((number + 1))
         ip -n "$hub" address add "10.78.$number.1/24" dev "to-$link"
         ip -n "$hub" link set dev "to-$link" up

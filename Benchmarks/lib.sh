@@ -91,6 +91,36 @@ set_up_backups() {
     quietly on 0 backups setup "$work/backups" --password-file "$work/password"
 }
 
+# add_link NAME NAMESPACE NAMESPACE: joins the namespaces with a link of 200 Mbit/s and a round trip of $round_trip_ms.
+# Its device is NAME-a in the first, and NAME-b in the other.
+round_trip_ms=50
+add_link() {
+    echo "$round_trip_ms 0 200" > "$work/quality"
+    nsenter --net="/run/netns/$2" /usr/bin/python3 "$root/scripts/lab/uplink.py" "$work" "$1-a" "$1-b" > /dev/null 2>&1
+    ip -n "$2" link set dev "$1-b" netns "$3"
+    ip -n "$2" link set dev "$1-a" up
+    ip -n "$3" link set dev "$1-b" up
+}
+
+# Creates the namespace $netns at the far end of such a link from a lab of two nodes, and logs in from there as an admin.
+connect_laptop() {
+    netns=${prefix}laptop
+    trap 'ip netns delete "$netns" 2> /dev/null || true; lab_teardown' EXIT
+    ip netns add "$netns"
+    ip -n "$netns" link set lo up
+    add_link far "${prefix}hub" "$netns"
+    ip -n "${prefix}hub" address add 10.78.1.1/24 dev far-a
+    inside ip address add 10.78.1.2/24 dev far-b
+    # With a default route, sctl would wait for the lookup of the apps' host names, which nothing here answers.
+    inside ip route add 10.77.0.0/24 via 10.78.1.1
+    nsenter --net="/run/netns/${prefix}hub" sysctl -qw net.ipv4.ip_forward=1
+    for node in 0 1; do in_host $node ip route add 10.78.1.0/24 via 10.77.0.254; done
+    mkdir "$work/home"
+    (umask 077 && on 0 access grant laptop --role admin > "$work/login" 2> /dev/null)
+    quietly laptop login "$work/login"
+}
+laptop() { inside env HOME="$work/home" "$bin/sctl" "$@"; }
+
 # Runs a command in the benchmark's network namespace. Avoids `ip netns exec`, whose private mount namespace would hide mounts.
 inside() { nsenter --net="/run/netns/$netns" -- "$@"; }
 
@@ -218,4 +248,13 @@ bench_teardown() {
         ip netns delete "$name"
     done
     rm -rf "$work"
+}
+
+# time_transfer COMMAND...: flushes earlier writes, runs the command, and prints its milliseconds.
+time_transfer() {
+    local start
+    sync
+    start=$(now_ms)
+    quietly "$@" || fail "failed: $*"
+    echo $(($(now_ms) - start))
 }

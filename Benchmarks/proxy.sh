@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # proxy.sh [ROUNDS [SECONDS]]: compares a node's proxy with a bare Caddy that has the same server as a fixed upstream
-# (15 rounds of 2 seconds). Also compares the request metric with the number of requests that were sent.
+# (15 rounds of 2 seconds). It measures the rate and latency at 32 connections, and in a third as many rounds, Caddy's CPU time
+# for each request at 256. Also compares the request metric with the number of requests that were sent.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -32,15 +33,33 @@ caddy upstream ':8080 {
 caddy bare ":81 {
     reverse_proxy $address:8080
 }"
+bare_pid=$pid
 fetch() { inside curl -sf -H 'Host: hello.test' "http://127.0.0.1:$1/"; }
 wait_for 30 bare fetch 81
 wait_for 30 stellar fetch 80
 
-# measure PORT: requests per second and p99 in microseconds.
-measure() {
-    inside wrk -t 2 -c 32 -d "$seconds" --latency -H 'Host: hello.test' "http://127.0.0.1:$1/" > "$work/out"
+proxy_pid=$(inside ss -Hltnp 'sport = :80' | grep -oE 'caddy[^"]*",pid=[0-9]+' | awk -F= 'NR == 1 {print $2}') ||
+    fail "cannot find the proxy's process"
+
+# load PORT CONNECTIONS: leaves wrk's report in $work/out.
+load() {
+    inside wrk -t 2 -c "$2" -d "$seconds" --latency -H 'Host: hello.test' "http://127.0.0.1:$1/" > "$work/out"
     ! grep -E 'Non-2xx|Socket errors' "$work/out" >&2 || fail "requests failed"
     awk '/requests in/ {print $1}' "$work/out" >> "$work/sent-$1"
+}
+
+# cpu_time PORT PID: the microseconds of CPU time that the process uses for a request, at 256 connections.
+cpu_time() {
+    local before
+    before=$(awk '{print $14 + $15}' "/proc/$2/stat")
+    load "$1" 256
+    awk -v before="$before" -v hz="$(getconf CLK_TCK)" -v requests="$(tail -n 1 "$work/sent-$1")" \
+        '{printf "%.1f", ($14 + $15 - before) * 1000000 / hz / requests}' "/proc/$2/stat"
+}
+
+# measure PORT: requests per second and p99 in microseconds.
+measure() {
+    load "$1" 32
     awk '/Requests\/sec/ {rate = $2} $1 == "99%" {
         value = $2 + 0; if ($2 ~ /ms$/) value *= 1000; else if ($2 !~ /us$/) value *= 1000000; p99 = value
     } END {printf "%d %d", rate, p99}' "$work/out"
@@ -50,12 +69,20 @@ for ((round = 0; round < rounds; round++)); do
     read -r rate end <<< "$(measure 80)"; our_rates+=("$rate") our_ends+=("$end")
     read -r rate end <<< "$(measure 81)"; their_rates+=("$rate") their_ends+=("$end")
 done
+# These come first, because wrk leaves a request unfinished on each connection, and only the metric counts those.
+sent=$(awk '{sum += $1} END {print sum}' "$work/sent-80")
+counted=$(inside "$bin/sctl" metrics | awk '/^stellar_http_requests_total/ {sum += $2} END {print sum}')
+our_times=() their_times=()
+for ((round = 0; round < rounds; round += 3)); do
+    our_times+=("$(cpu_time 80 "$proxy_pid")")
+    their_times+=("$(cpu_time 81 "$bare_pid")")
+done
 # shellcheck disable=SC2086
 line() { printf '%-32s %8.0f %-3s  bare Caddy %8.0f %-3s  ratio %s\n' "$1" "$(median $2)" "$4" "$(median $3)" "$4" "$(paired "$2" "$3")"; }
 line "proxy: requests" "${our_rates[*]}" "${their_rates[*]}" /s
 line "proxy: p99" "${our_ends[*]}" "${their_ends[*]}" us
+line "proxy: CPU at 256 connections" "${our_times[*]}" "${their_times[*]}" us
+record proxy-cpu "$(paired "${our_times[*]}" "${their_times[*]}")"
 record proxy-rate "$(paired "${our_rates[*]}" "${their_rates[*]}")"
 record proxy-p99 "$(paired "${our_ends[*]}" "${their_ends[*]}")"
-sent=$(awk '{sum += $1} END {print sum}' "$work/sent-80")
-counted=$(inside "$bin/sctl" metrics | awk '/^stellar_http_requests_total/ {sum += $2} END {print sum}')
 printf '%-32s %8d      sent       %8d      ratio %s\n' "proxy: requests in the metric" "$counted" "$sent" "$(ratio "$counted" "$sent")"

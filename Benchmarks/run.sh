@@ -11,7 +11,7 @@ for builder in docker docker-classic podman buildah; do
     printf '\n== edit with %s\n' "$builder"
     Benchmarks/edit.sh $builder
 done
-for script in node create compare apps sites cluster pull overlay nat proxy idle backups stalls; do
+for script in node create compare rolling folders apps sites cluster pull link overlay nat proxy idle volumes backups logs commands project stalls; do
     printf '\n== %s\n' "$script"
     "Benchmarks/$script.sh"
 done
