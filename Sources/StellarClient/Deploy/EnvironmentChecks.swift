@@ -128,9 +128,7 @@ extension ComposeProject {
         for status in try await client.apps().knownItems
         where status.name != app.name && "\(status.name)-".hasPrefix("\(plain)-") && status.site?.name == site {
             let name = status.name
-            guard let other = try await client.existingApp(name)?.definition.decodedSpec else { continue }
-            let theirs = FileSelection(of: other)?.environment
-            guard theirs.map({ Name.app(forProject: $0.project(for: base)) }) ?? plain == other.site?.project ?? name
+            guard let other = try await client.existingApp(name)?.definition.decodedSpec, other.isPart(ofProject: base)
             else { continue }
             for own in app.services {
                 let neighbors = other.services.filter { own.node == nil || $0.node == nil || own.node == $0.node }
@@ -146,5 +144,28 @@ extension ComposeProject {
                 )
             }
         }
+    }
+}
+
+extension ClusterClient {
+    /// Whether the cluster has a project's app, its volumes, or one of its environments or sites.
+    package func hasProject(_ base: String) async throws -> Bool {
+        let names: [String] = try await apps().knownItems.map(\.name)
+        if names.contains(base) { return true }
+        for name in names where name.hasPrefix("\(base)-") {
+            if try await existingApp(name)?.definition.decodedSpec?.isPart(ofProject: base) == true { return true }
+        }
+        do {
+            return try await !volumeIDs(of: base).isEmpty
+        } catch let error as StellarError where [.notFound, .permissionDenied].contains(error.code) {
+            return false
+        }
+    }
+}
+
+extension App {
+    /// Whether this is the project's own app, or one of its environments or sites.
+    fileprivate func isPart(ofProject base: String) -> Bool {
+        Name.app(forProject: FileSelection(of: self)?.environment?.project(for: base) ?? base) == site?.project ?? name
     }
 }

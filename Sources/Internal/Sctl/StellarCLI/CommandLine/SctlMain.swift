@@ -119,8 +119,10 @@ package enum SctlMain {
             ) {
                 if var command = command as? any AsyncParsableCommand {
                     var leading: LeadingOptions = .current
-                    if let verb = command as? any Verb, LeadingOptions.actsOnProject(path), path != ["config"] {
-                        leading = await leading.keepingDeployedName(on: verb)
+                    if let verb = command as? any Verb, LeadingOptions.actsOnProject(path),
+                        ![["config"], ["version"]].contains(path)
+                    {
+                        leading = try await leading.keepingDeployedName(on: verb)
                     }
                     try await DaemonWarning.$current.withValue(DaemonWarning(console: .current)) {
                         try await LeadingOptions.$current.withValue(leading) { try await command.run() }
