@@ -191,7 +191,7 @@ extension ClusterClient {
         try await follow(progress) { try await $0.application.stop(name, progress: $1) }
     }
 
-    /// Like ``stop(_:progress:)``, but discards the containers' files. The services may be stopped already.
+    /// Like ``stop(_:progress:)``, but discards the containers' files.
     @discardableResult
     public func takeDown(_ name: String, progress: @escaping ProgressHandler = { _ in }) async throws -> DeployResult {
         let request: ApplicationStopRequest = .with { ($0.name, $0.discardContainers) = (name, true) }

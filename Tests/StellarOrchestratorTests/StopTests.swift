@@ -30,7 +30,8 @@ import Testing
             let before = nodes.running
             try await one.apps.commands.run(.stop("demo")) { _ in }
             #expect(nodes.running.isEmpty)
-            await expectEqual(code { try await one.apps.commands.run(.stop("demo")) { _ in } }, .failedPrecondition)
+            try await one.apps.commands.run(.stop("demo")) { _ in }
+            #expect(nodes.running.isEmpty)
             try await nodes.exchangeAll()
             await expectEqual(other.view.applications().first?.replicas.isEmpty, true)
             try await other.apps.commands.run(.start("demo.web")) { _ in }

@@ -4,7 +4,7 @@ import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-/// What a deploy will send to the cluster. The steps of the preparation and the uploads fill it in.
+/// The request that a deploy will send to the cluster. The steps of the preparation and the uploads fill it in.
 struct DeployDraft: Sendable {
     var spec: AppSpec
     /// nil for an app that was made in code.
@@ -71,6 +71,7 @@ struct DeployDraft: Sendable {
         // A site gets a new deploy ID only if its plan has a change, which may be the value of a secret.
         if spec.app.site == nil { plan.create.secrets = plan.create.secrets.mapValues { _ in .init() } }
         plan.beforeImport = isBeforeImport
+        plan.oneOff = answers.options.isOneOff
         plan.showValues = answers.options.showsValues
         return plan
     }

@@ -57,6 +57,8 @@ public struct DeployOptions: Sendable {
     public var renewsAnonymousVolumes: Bool = false
     /// Whether to repeat the advice that an earlier deploy has given.
     package var repeatsAdvice = false
+    /// Whether the one selected service will run once, instead of being deployed.
+    var isOneOff: Bool = false
 
     /// Creates the options. The properties describe the parameters.
     public init(

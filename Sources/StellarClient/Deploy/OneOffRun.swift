@@ -1,4 +1,4 @@
-import StellarAPI
+package import StellarAPI
 package import StellarCompose
 import StellarCore
 import SwiftProtobuf
@@ -23,6 +23,7 @@ extension ClusterClient {
         options.services = [name]
         options.includesDependencies = false
         options.startsStopped = true
+        options.isOneOff = true
         return try await prepare(project, options: options, lookups: lookups, progress: progress)
     }
 }
@@ -56,8 +57,8 @@ extension ComposeProject {
     /// Says how a service of this checkout differs from the deployed one; nil if nothing suggests that it does. Blocking.
     ///
     /// Mounted directories and the sources of an image count by their commit, because reading them would delay the command.
-    package func describeDifference(of name: String, with client: ClusterClient) async throws -> String? {
-        guard let current = try await client.existingApp(app.name), let own = app.service(named: name),
+    package func describeDifference(of name: String, from current: ApplicationApp) -> String? {
+        guard let own = app.service(named: name),
             var running = current.definition.decodedSpec?.service(named: name)
         else { return nil }
         func mounts(_ service: Service) -> Set<String> {

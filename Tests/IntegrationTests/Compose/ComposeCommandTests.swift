@@ -52,7 +52,8 @@ struct ComposeCommandTests {
             try await run(
                 """
                 sctl up -d; holds web.0 /log 'start start start'; holds web.1 /log 'edited start'
-                sctl stop --yes; sctl down --yes; sctl start; holds web.0 /log start; holds web.1 /log start
+                sctl start; sctl stop --yes; sctl stop --yes; sctl start; holds web.1 /log 'edited start start'
+                sctl stop --yes; sctl down --yes; sctl down --yes; sctl start; holds web.0 /log start; holds web.1 /log start
                 sctl stop --yes; sed -i s/V=1/V=2/ compose.yaml; sctl up -d; holds web.0 /log start
                 sctl stop --yes; sctl rm --yes
                 """
@@ -88,6 +89,7 @@ struct ComposeCommandTests {
               web: {<<: *base, command: sleep 9999, environment: [V=one], volumes: ['data:/data', './conf:/conf']}
               tool: {<<: *base, command: wget -qO- db, depends_on: [db], profiles: [tools]}
               root: {<<: *base, command: 'true', privileged: true, profiles: [tools]}
+              reader: {<<: *base, command: 'true', privileged: true, profiles: [tools], volumes: ['data:/data']}
             """
         try await Self.withProject(services, nodes: 2) { _, run in
             try await run(
@@ -96,14 +98,43 @@ struct ComposeCommandTests {
                 says '--allow privileges' run root; sctl run --allow privileges root
                 sctl run web sh -c 'cat /conf/file >/data/key'; test -z "$(sctl ls -o name)"
                 test "$(sctl run tool)" = db
-                says 'the app becomes privileged' run --allow privileges root
-                sctl up -d; holds web /data/key first
+                sctl up -d; holds web /data/key first; sctl run --allow privileges root
+                says 'is open to logins without the admin role' run --allow privileges reader
                 sed -i s/V=one/V=two/ compose.yaml; echo second >conf/file
                 says 'differs in its variables' run web true; test $(sctl run web sh -c 'echo $V') = one
                 test $(sctl run --build web sh -c 'echo $V') = two
                 holds web /conf/file first; test $(sctl exec web sh -c 'echo $V') = one
                 sctl down --yes; test $(sctl run web cat /data/key) = first; test "$(sctl run tool)" = db
                 """#
+            )
+        }
+    }
+
+    @Test func onlyAdminsReadWhatAPrivilegedRunHasWritten() async throws {
+        let services = """
+              web: {<<: *base, command: sleep 9999, volumes: ['data:/data']}
+              root: {<<: *base, privileged: true, profiles: [tools], volumes: ['data:/data']}
+            """
+        try await Self.withProject(services) { node, run in
+            try await node.logIn(through: node)
+            try await run(
+                """
+                sctl run --allow privileges root sh -c 'echo key >/data/key'; test $(sctl run web cat /data/key) = key
+                unset STELLAR_ADDR; says 'contains data of a privileged service' run web cat /data/key
+                """
+            )
+        }
+    }
+
+    @Test func aLinkNamesOnlyANewProject() async throws {
+        try await Self.withProject("  web: {<<: *base, command: sleep 9999}") { _, run in
+            try await run(
+                """
+                ln -s site ../link; apps() { test "$(sctl ls -o name | xargs)" = "$*"; }
+                sctl -p site-other up -d; cd ../link; sctl up -d; apps link site-other
+                sctl -p site up -d; says 'choose one with -p' stop --yes; sctl -p link rm --yes
+                sctl up -d; apps site site-other
+                """
             )
         }
     }

@@ -12,6 +12,7 @@ extension Orchestrator {
         var planned: ChangeRequest = try await change(for: request, by: requester)
         // The response reports a split, so that the client can ask about it.
         planned.allowsSplitData = true
+        if request.oneOff { planned.command = planned.command.asOneOff }
         let preview = try await commands.dryRun(
             planned,
             emptySecrets: Set(request.emptySecrets),

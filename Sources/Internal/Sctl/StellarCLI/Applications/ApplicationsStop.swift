@@ -51,7 +51,7 @@ struct ApplicationsStop: AppVerb {
         try removals.finish()
     }
 
-    /// Removes all containers of an app or a service. Unlike a stop, this can be repeated.
+    /// Removes all containers of an app or a service.
     private func takeDown(
         _ name: String,
         mustExist: Bool,
@@ -72,13 +72,7 @@ struct ApplicationsStop: AppVerb {
             return console.note("\(name) is not deployed")
         }
         if services.contains(where: { !$0.isGlobal }) {
-            do {
-                try await removals.run { try await client.takeDown(name, progress: $0) }
-            } catch let error as StellarError
-                where error.code == .failedPrecondition && services.allSatisfy({ $0.isGlobal || $0.replicas == 0 })
-            {
-                // Services that are scaled to 0 have no containers.
-            }
+            try await removals.run { try await client.takeDown(name, progress: $0) }
         }
         for service in services where service.isGlobal {
             try await removals.run {
@@ -120,8 +114,25 @@ struct ApplicationsStart: AppVerb {
         // As strict as stop, so that `sctl start APP` never starts only the service of that name.
         let targets = try await resolver(project).targets(names, for: .destroy)
         for name in try await inStartOrder(targets) {
-            try await follow(progress.progress) { try await client.start(name, progress: $0) }
+            do {
+                try await follow(progress.progress) { try await client.start(name, progress: $0) }
+            } catch let error as StellarError where error.code == .failedPrecondition {
+                guard try await isRunning(name, client) else { throw error }
+                console.note("\(name) is already running")
+            }
         }
         try await reportApps(targets)
+    }
+
+    /// Whether every selected service has replicas, and all of those run.
+    private func isRunning(_ name: String, _ client: ClusterClient) async throws -> Bool {
+        guard let selection = Selection(name),
+            let app = try await client.existingApp(selection.app)?.definition.decodedSpec,
+            !app.services.contains(where: {
+                selection.service ?? $0.name == $0.name && $0.replicas == 0 && !$0.isGlobal
+            })
+        else { return false }
+        let replicas: [AppStatus.Replica] = try await client.status(of: selection.app).replicas
+        return replicas.allSatisfy { !selection.contains($0.id) || $0.isJob || $0.state == .running }
     }
 }

@@ -33,9 +33,10 @@ struct ServiceRun {
         let drafts: [AppDocument] = options.drafts
         var lookups: DeployLookups = DeployLookups(client: client)
         try await lookups.addRememberedFiles(to: &options, in: ".")
-        let deployed: App? = try await client.existingApp(app)?.definition.decodedSpec
-        if let deployed, deployed.service(named: service) != nil, !deploy.build {
-            try await compare(options.drafts, as: key)
+        let current: ApplicationApp? = try await client.existingApp(app)
+        let deployed: App? = current?.definition.decodedSpec
+        if let current, let deployed, deployed.service(named: service) != nil, !deploy.build {
+            try compare(options.drafts, with: current, as: key)
             return try await startStopped(deployed.dependencies(of: service), of: deployed)
         }
         try deploy.chooseFiles(in: &options, given: drafts)
@@ -53,7 +54,7 @@ struct ServiceRun {
     }
 
     /// Says if the checkout differs from the deployed version. Throws if it lacks one of the app's files.
-    private func compare(_ drafts: [AppDocument], as key: String) async throws {
+    private func compare(_ drafts: [AppDocument], with current: ApplicationApp, as key: String) throws {
         if let missing = drafts.flatMap(\.diagnostics).filter(\.isAboutMissingFile).nonEmpty {
             throw Failure(
                 missing,
@@ -61,7 +62,7 @@ struct ServiceRun {
             )
         }
         guard let project = drafts.first.flatMap({ try? ComposeProject($0) }),
-            let difference = try await project.describeDifference(of: service, with: client)
+            let difference = project.describeDifference(of: service, from: current)
         else { return }
         console.note(
             "Running the deployed version of \(key), but \(difference). To run that instead, add --build.".singleLine

@@ -920,6 +920,9 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   /// the app's secrets are never returned.
   public var showValues: Bool = false
 
+  /// With create: plans to run the one service of only_services once, without deploying it. See ExecStart.undeployed.
+  public var oneOff: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -2429,7 +2432,7 @@ nonisolated extension ApplicationStartRequest: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0\u{3}show_values\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}create\0\u{1}scale\0\u{1}delete\0\u{3}before_import\0\u{3}empty_secrets\0\u{1}rollback\0\u{3}show_values\0\u{3}one_off\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2444,6 +2447,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.emptySecrets) }()
       case 6: try { try decoder.decodeSingularMessageField(value: &self._rollback) }()
       case 7: try { try decoder.decodeSingularBoolField(value: &self.showValues) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.oneOff) }()
       default: break
       }
     }
@@ -2475,6 +2479,9 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     if self.showValues != false {
       try visitor.visitSingularBoolField(value: self.showValues, fieldNumber: 7)
     }
+    if self.oneOff != false {
+      try visitor.visitSingularBoolField(value: self.oneOff, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2486,6 +2493,7 @@ nonisolated extension ApplicationPlanRequest: SwiftProtobuf.Message, SwiftProtob
     if lhs.emptySecrets != rhs.emptySecrets {return false}
     if lhs._rollback != rhs._rollback {return false}
     if lhs.showValues != rhs.showValues {return false}
+    if lhs.oneOff != rhs.oneOff {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -247,6 +247,19 @@ package actor VolumeKeeper {
         }
     }
 
+    /// Makes the volumes of a privileged service admin-only before it runs without a deploy, which would have done that.
+    package func protect(_ volumes: [VolumeID], for service: Service, by requester: Requester) async throws {
+        guard let app = volumes.first?.app, policy.needsAdmin(containerOf: service) else { return }
+        try await using(volumes, by: requester) {}
+        try await changing(app) { local in
+            for volume in volumes {
+                guard var status = local.primary(volume), !status.needsAdmin else { continue }
+                status.needsAdmin = true
+                try await write(status, &local)
+            }
+        }
+    }
+
     func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {
         try await disk.write(status)
         local.update(status)

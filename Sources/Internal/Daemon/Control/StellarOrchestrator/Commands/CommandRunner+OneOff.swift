@@ -18,11 +18,8 @@ extension CommandRunner {
             if case .warning(let text) = event { note("warning: \(text)") }
         }
         let running: DesiredApp? = await latest(app)
-        var (request, extent): (ChangeRequest, DeployExtent) = (deploy, deploy.command.extent)
-        extent.isOneOff = true
-        if case .deploy(let spec, let counts, _) = deploy.command {
-            request.command = .deploy(spec, keepingScaleOf: counts, extent: extent)
-        }
+        var request: ChangeRequest = deploy
+        request.command = deploy.command.asOneOff
         let stored: [String: String] = SecretCommands(context: context).secrets(of: app).versions
         request.secrets.values = request.secrets.values.filter { stored[$0.key] == nil }
         let plan: ChangePlan? = try await ChangePreparer(context: context, mode: .oneOff(progress)).prepare(request)
@@ -55,7 +52,7 @@ extension CommandRunner {
         func refusal(_ reason: String) -> AppError {
             AppError(
                 .failedPrecondition,
-                "\(reason). Deploy it first, with its profile if it has one: \(Remedy("up", "-d"))"
+                "\(reason). Deploy the whole app with it first: \(Remedy("up", "-d")), and --profile NAME if it has a profile"
             )
         }
         let needsAdmin: (Service) -> Bool = context.policy.needsAdmin(containerOf:)

@@ -19,7 +19,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     case scale(String, replicas: Int)
     /// Scales to zero, and keeps the replica counts and the containers for `start`.
     case stop(String)
-    /// Like ``stop(_:)``, but discards the containers, also those of services that are stopped already.
+    /// Like ``stop(_:)``, but discards the containers.
     case down(String)
     case start(String)
     case delete(String)
@@ -101,6 +101,13 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
     package var isDeploy: Bool { if case .deploy = self { true } else { false } }
 
     package var extent: DeployExtent { if case .deploy(_, _, let extent?) = self { extent } else { DeployExtent() } }
+
+    /// This deploy with ``DeployExtent/isOneOff``.
+    package var asOneOff: AppCommand {
+        guard case .deploy(let spec, let counts, var extent?) = self else { return self }
+        extent.isOneOff = true
+        return .deploy(spec, keepingScaleOf: counts, extent: extent)
+    }
 
     package var isWholeDeploy: Bool { isDeploy && extent.services == nil }
 
@@ -334,8 +341,7 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         let selected = (current.services + current.removedServices).filter { service == nil || service == $0.name }
         if service != nil, selected.isEmpty { throw AppError.notFound(name) }
         if case .delete = self { return try selected.map { try current.removal(of: selection, from: $0) } }
-        let isDown: Bool = self == .down(name)
-        let isStop: Bool = isDown || self == .stop(name)
+        let isStop: Bool = self == .down(name) || self == .stop(name)
         guard selection.replica == nil else {
             throw AppError(
                 .invalidArgument,
@@ -344,7 +350,8 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
         }
         let changes: [Override.Change] = selected.filter { !$0.isGlobal }.compactMap {
             let isStopped: Bool = current.override(of: $0.name).isStopped
-            guard !isStop else { return $0.replicas > 0 || isDown && isStopped ? .stop(service: $0.name) : nil }
+            // A stop is recorded again, because a node that is cut off may have started the service.
+            guard !isStop else { return $0.replicas > 0 || isStopped ? .stop(service: $0.name) : nil }
             return isStopped ? .start(service: $0.name) : nil
         }
         if isStop, changes.isEmpty, let global = selected.first(where: \.isGlobal) {
@@ -354,9 +361,11 @@ package indirect enum AppCommand: Sendable, Hashable, Codable {
                     + "to remove it until the next deploy: \(Remedy("rm", "\(app).\(global.name)"))"
             )
         }
-        guard !changes.isEmpty else {
-            let state = isStop ? "running" : "stopped"
-            throw AppError(.failedPrecondition, "\(name) has no \(state) services to \(isStop ? "stop" : "start")")
+        guard isStop || !changes.isEmpty else {
+            throw AppError(
+                .failedPrecondition,
+                "\(name) has no stopped services to start. To run one again that has exited: \(Remedy("restart", name))"
+            )
         }
         return changes
     }

@@ -53,6 +53,9 @@ extension ReplicaCommands {
             try await sendingNotices(to: responses) { [slot = container.slot] note in
                 try await temporary.prepare(slot) { note("pulling \(slot.service.image)") }
             }
+            if start.hasUndeployed {
+                try await volumes.protect(container.volumes, for: container.slot.service, by: requester)
+            }
             try await volumes.using(container.volumes, by: requester) { [isUndeployed = start.hasUndeployed] in
                 // A restore may have begun during the backup or the pull.
                 if isUndeployed, let hold = search.cache.current.apps[id.app]?.restore {
