@@ -195,7 +195,9 @@ struct ImageDeltaTests {
             func check(_ tool: String, name: String, canSkipLayers: Bool = true) async throws {
                 let settings =
                     "export STELLAR_BUILDER=\(tool) DOCKER_HOST=\(laptop.dockerHost) CONTAINERS_STORAGE_CONF=$HOME/storage.conf"
-                let build = "\(tool) build -q \(tool == "docker" ? "" : "--layers --format=docker") -t \(name) site >&2"
+                let once = "\(tool) build -q \(tool == "docker" ? "" : "--layers --format=docker") -t \(name) site >&2"
+                // On containerd's store, BuildKit's cache can name a snapshot that is gone: "parent snapshot does not exist".
+                let build = name == "containerd" ? "\(once) || { docker builder prune -af >&2; \(once); }" : once
                 func push(after change: String, suffix: String = "") async throws -> Pushed {
                     try await pushed(
                         by:
