@@ -91,9 +91,16 @@ struct DeployPreparation {
             let entries: [String: String] =
                 deployment.buildSettings[service.name].map { record.entries(for: $0, of: service.name) }
                 ?? (selected?.contains(service.name) == false ? record.entries(of: service.name) : [:])
+            guard !entries.isEmpty else { continue }
             var provenance: Provenance = deployment.draft.provenance
             provenance.inputs.merge(entries) { _, new in new }
-            if !entries.isEmpty, provenance.isWithinLimits { deployment.draft.provenance = provenance }
+            guard provenance.isWithinLimits else {
+                await deployment.answers.advise(
+                    "warning: the project has too many variables to record those of \(service.name), so a promotion cannot compare them"
+                )
+                continue
+            }
+            deployment.draft.provenance = provenance
         }
     }
 
