@@ -55,7 +55,7 @@ struct SchemaKeyTests {
         return silent < min(2, form.values.count)
     }
 
-    /// What a deploy gets; nil if there is an error or a warning.
+    /// The input of a deploy; nil if there is an error or a warning.
     private func outcome(of project: JSONNode) -> String? {
         var files = ["compose.yaml": project.text(indented: true)]
         for name in ["one", "two"] {
@@ -124,7 +124,7 @@ private struct SchemaWalk {
         configs: {one: {file: one}, two: {file: two}}
         """
 
-    /// What a key needs beside it in order to matter. The last match counts.
+    /// The other keys that a key needs in order to matter. The last match counts.
     private static let surroundings: KeyValuePairs<String, String> = [
         "": "",
         "include.[]": "include: [{path: one.yaml}]",

@@ -29,13 +29,16 @@ extension Deployment {
         where service.replicas > 0 && volumes.contains(where: { $0.replica?.service == service.name }) {
             try await client.stop("\(name).\(service.name)")
         }
-        for volume in volumes {
-            try await client.deleteVolume("\(volume)")
+        let failures: [(volume: String, error: StellarError)] = try await client.deleteVolumes(
+            volumes.map(\.description)
+        )
+        for volume in volumes where !failures.contains(where: { $0.volume == volume.description }) {
             await progress(
                 .message(
                     "Renewing \(volume). To get its data back within a day: \(Remedy("volumes", "undelete", volume))"
                 )
             )
         }
+        if let failure = failures.first { throw failure.error }
     }
 }

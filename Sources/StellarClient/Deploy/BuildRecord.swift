@@ -2,7 +2,7 @@ import StellarCompose
 import StellarCore
 import StellarPlatform
 
-/// What went into each image that a project builds, as short hashes in the `Provenance.inputs` of its deploy.
+/// The settings of each image that a project builds, as short hashes in the `Provenance.inputs` of its deploy.
 ///
 /// A promotion compares these, so it also sees a value that came from the shell of an earlier command.
 struct BuildRecord: Sendable {

@@ -18,7 +18,7 @@ public struct Deployment: Sendable {
     var uploads: DeployUploads
     /// The environment whose images the deploy uses. Set until they are copied.
     private(set) var promotion: Promotion.Source?
-    /// What goes into the image of each service that is built or promoted; see ``BuildRecord``.
+    /// The build settings of each service that is built or promoted; see ``BuildRecord``.
     var buildSettings: [String: [String: String]] = [:]
     /// The spec that the cluster had during the preparation.
     var replacedApp: App?

@@ -5,7 +5,7 @@ package import StellarPlatform
 ///
 /// It follows no link, so the files may belong to a running container. Sockets, pipes and devices are left out.
 package struct TreePacker: Sendable {
-    /// Who reads the archive.
+    /// The program that will read the archive.
     package enum Reader: Sendable {
         /// The entries start with `./` and the name.
         case tar

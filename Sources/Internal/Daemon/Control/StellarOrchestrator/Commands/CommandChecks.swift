@@ -27,12 +27,12 @@ struct CommandChecks {
         try command.extent.check(spec, over: current, under: context.policy)
         var problems: CheckFailures = CheckFailures()
         await problems.collect { try await checkCanRun(spec, beside: planner.snapshot.cache) }
-        if request.files.values.contains(where: { FileTree(encoded: $0)?.hasLinks == true }),
+        if !request.files.isEmpty,
             let objection = FeatureLevel.objection(
                 to: "\(spec.name) mounts a symbolic link",
                 needing: 2,
                 among: await context.members()
-            )
+            ), request.files.values.contains(where: { FileTree(encoded: $0)?.hasLinks == true })
         {
             problems.add(.failedPrecondition, objection)
         }

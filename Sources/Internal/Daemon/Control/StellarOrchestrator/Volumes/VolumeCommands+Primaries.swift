@@ -137,14 +137,19 @@ extension VolumeCommands {
             if names.isEmpty, !hasSecrets, outcome.notes.isEmpty { names = [name] }
         }
         var found: [Undeletion] = []
-        for name in names { found.append(try await undeletion(of: name, item: item)) }
+        let trash: [String: [TrashItem]] = Dictionary(grouping: context.store.trashedVolumes()) {
+            "\($0.item.status.volume)"
+        }
+        for name in names { found.append(try await undeletion(of: name, item: item, among: trash[name] ?? [])) }
         // A volume that loses no writes needs no question, so a node takes all of those at once.
         let canGroup: Bool = FeatureLevel.objection(to: "", needing: 2, among: await context.members()) == nil
-        let groups: [String: [Undeletion]] = Dictionary(grouping: found) {
-            canGroup && $0.losses.isEmpty && found.count <= VolumeRequest.maximumVolumes
-                ? " \($0.node)" : "\($0.report.volume)"
+        let isBatched: (Undeletion) -> Bool = { [count = found.count] in
+            canGroup && $0.losses.isEmpty && count <= VolumeRequest.maximumVolumes
         }
-        for (_, group) in groups.sorted(by: { $0.key < $1.key }) {
+        let batches: [String: [Undeletion]] = Dictionary(grouping: found.filter(isBatched), by: \.node)
+        for group in batches.sorted(by: { $0.key < $1.key }).map(\.value)
+            + found.filter({ !isBatched($0) }).map({ [$0] })
+        {
             let result: Outcome = try await replacePrimary(
                 of: group.map(\.report),
                 by: .undelete(item: group[0].item.id, others: group.dropFirst().map(\.item.id).nonEmpty),
@@ -175,10 +180,10 @@ extension VolumeCommands {
         var losses: [String]
     }
 
-    private func undeletion(of name: String, item: String?) async throws -> Undeletion {
-        let items = context.store.trashedVolumes().filter {
-            "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
-        }
+    private typealias TrashItem = (node: String, item: TrashedVolume)
+
+    private func undeletion(of name: String, item: String?, among trash: [TrashItem]) async throws -> Undeletion {
+        let items: [TrashItem] = trash.filter { item ?? $0.item.id == $0.item.id }
         // The later attempts of a failed restore put only their own, incomplete data in the trash.
         let whole = items.filter { !$0.item.status.awaitsDump }.nonEmpty ?? items
         guard let volume = VolumeID(name), let (node, found) = whole.max(by: { $0.item.hasOlderData(than: $1.item) })

@@ -67,17 +67,12 @@ package struct VolumeCommands: Sendable {
         isPermanent: Bool = false
     ) async throws -> [Outcome] {
         let reports: [VolumeReport] = try await reports(deleting: name, and: others)
-        var (outcomes, tombstones): ([Outcome], [VolumeClaim]) = ([], [])
+        var (deleted, tombstones): ([(node: String, volume: VolumeID)], [VolumeClaim]) = ([], [])
         // The primaries go first, so that a failure never leaves a volume without its copies.
         var (primaries, copies): ([String: [VolumeID]], [String: [VolumeID]]) = ([:], [:])
         for report in reports {
             for holder in try nodes(deleting: report, on: node) {
-                if !outcomes.contains(where: { $0.node == holder }) {
-                    outcomes.append(Outcome(volumes: [], node: holder))
-                }
-                for index in outcomes.indices where outcomes[index].node == holder {
-                    outcomes[index].volumes.append(report.volume)
-                }
+                deleted.append((holder, report.volume))
                 guard let home = report.primary, home.node == holder else {
                     copies[holder, default: []].append(report.volume)
                     continue
@@ -107,7 +102,10 @@ package struct VolumeCommands: Sendable {
         for (holder, volumes) in steps {
             try await dispatcher.perform(.delete(isPermanent: isPermanent), volumes, on: holder) { _ in }
         }
-        return outcomes
+        var seen: Set<String> = []
+        return deleted.map(\.node).filter { seen.insert($0).inserted }.map { holder in
+            Outcome(volumes: deleted.filter { $0.node == holder }.map(\.volume), node: holder)
+        }
     }
 
     private func reports(deleting name: String, and others: [String]) async throws -> [VolumeReport] {

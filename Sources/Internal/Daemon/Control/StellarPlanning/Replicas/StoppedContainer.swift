@@ -15,9 +15,11 @@ package struct StoppedContainer: Sendable, Hashable, Codable {
 
 extension DesiredApp {
     /// The containers that are kept without a process. An update, a restore, a removal or a move of their volumes discards them.
-    package var stoppedContainers: [ContainerID: StoppedContainer] {
+    package var stoppedContainers: [ContainerID: StoppedContainer] { containers(keptBy: Array(overrides.values)) }
+
+    private func containers(keptBy stops: [Override]) -> [ContainerID: StoppedContainer] {
         var kept: [ContainerID: StoppedContainer] = [:]
-        for stop in overrides.values where !stop.containers.isEmpty {
+        for stop in stops where !stop.containers.isEmpty {
             guard let service = stop.change.service, !isRestoring(service) else { continue }
             let state: ServiceOverride = override(of: service)
             for (number, container) in stop.containers where !state.isRemoved {
@@ -37,7 +39,8 @@ extension DesiredApp {
 
     /// The containers that the replicas have, with or without a process.
     func containers(of service: String) -> [ContainerID: StoppedContainer] {
-        replicas(of: service).reduce(into: stoppedContainers.filter { $0.key.service == service }) { found, replica in
+        let stop: Override? = overrides[Override.Aspect.running.subject(service)]
+        return replicas(of: service).reduce(into: containers(keptBy: stop.map { [$0] } ?? [])) { found, replica in
             found[replica.id] = StoppedContainer(of: replica) ?? found[replica.id]
         }
     }

@@ -68,14 +68,10 @@ extension ReplicaCommands {
     }
 
     private static func receive(_ requests: Requests, with first: TreeUnpacker) async throws {
-        var unpacker: TreeUnpacker = first
+        let unpacker: Mutex<TreeUnpacker> = Mutex(first)
         while true {
             let bytes: Data? = if case .input(let bytes)? = try await requests.next()?.content { bytes } else { nil }
-            unpacker = try await blocking { [unpacker] in
-                var next: TreeUnpacker = unpacker
-                try next.add(bytes)
-                return next
-            }
+            try await blocking { try unpacker.withLock { try $0.add(bytes) } }
             if bytes == nil { return }
         }
     }
