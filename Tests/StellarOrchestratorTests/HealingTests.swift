@@ -56,7 +56,7 @@ struct HealingTests {
             try await eventually("it has its replica again") { nodes.running == spread }
             // The replica never stopped on its original node.
             try expectEqual(nodes["n3"].host.pid("demo.web.2"), pid)
-            try expectEmpty(desired(nodes).moves)
+            try await eventually("n1 has learned that the move is over") { try desired(nodes).moves.isEmpty }
         }
     }
 
