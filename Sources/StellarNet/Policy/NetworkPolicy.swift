@@ -61,13 +61,16 @@ struct NetworkPolicy: Sendable, Hashable {
         let bindings = local.keys.map { "\($0.rawValue) . \(Link.text(ofMAC: $0.containerMAC)) . \($0)" }
         var table = NFTable(name: name)
         table.sets["bindings"] = .init(type: "devgroup . ether_addr . ipv4_addr", elements: Set(bindings))
+        let isOwnARP: String =
+            "iifgroup . ether saddr . arp saddr ip @bindings iifgroup . arp saddr ether . arp saddr ip @bindings"
         // Before br_netfilter, which has priority 0.
         table.chains[Self.mainChain] = .init(
             hook: "prerouting priority -200",
             rules: [
                 "ether type ip meta pkttype host iifgroup . ether saddr . ip saddr @bindings accept",
-                "ether type arp arp daddr ip \(gateway) iifgroup . ether saddr . arp saddr ip @bindings "
-                    + "iifgroup . arp saddr ether . arp saddr ip @bindings accept",
+                "ether type arp arp daddr ip \(gateway) \(isOwnARP) accept",
+                // The host asks from the source address of its waiting packet, which may be any of its addresses.
+                "ether type arp arp operation reply meta pkttype host \(isOwnARP) accept",
                 "iifgroup \(groups) drop",
             ]
         )
