@@ -77,11 +77,16 @@ struct Copy: Verb {
 
     func run() async throws {
         switch (Place(source), Place(destination)) {
-        case (.there(let name, let path), .here(let target)): try await fetch(resolved(name), path, to: target)
-        case (.here(let path), .there(let name, let target)): try await send(path, to: resolved(name), target)
+        case (.there(let name, let path), .here(let target)):
+            try await fetch(resolved(name), Self.rooted(path), to: target)
+        case (.here(let path), .there(let name, let target)):
+            try await send(path, to: resolved(name), Self.rooted(target))
         default: break
         }
     }
+
+    /// As on Docker, a relative path in a container starts at its root, and not at its working directory.
+    private static func rooted(_ path: String) -> String { path.isAbsolutePath ? path : "/\(path)" }
 
     private func resolved(_ name: String) async throws -> String {
         try await replica.applied(to: resolver(project).target(name, for: .read))
@@ -115,9 +120,13 @@ struct Copy: Verb {
     private static let unpack = #"""
         if [ -d "$0" ]; then exec tar -xof - -C "$0"; fi
         [ "$1" != . ] || { mkdir "$0" && exec tar -xof - -C "$0"; exit 1; }
-        new=$0.$$.new
+        to=$0
+        if [ -L "$0" ]; then
+            to=$(readlink -f "$0") && { [ -f "$to" ] || [ ! -e "$to" ]; } || { echo "$0 is not a link to a file" >&2; exit 1; }
+        fi
+        new=$to.$$.new
         trap 'rm -rf "$new"; exit 130' INT TERM HUP
-        mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } && mv "$new/$1" "$0"
+        mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } && mv "$new/$1" "$to"
         status=$?
         rm -rf "$new"
         exit $status
@@ -152,7 +161,13 @@ struct Copy: Verb {
             // The script cleans up after a failure, because sctl may have been killed.
             let script =
                 #"trap : INT TERM HUP; (\#(ScratchDirectory.unpackScript)) || { s=$?; rm -rf "${0%/files}"; exit $s; }"#
-            let codes = try await withLocalScript(script, [scratch, "-"], mode: "w", write)
+            let codes = try await withLocalScript(script, [scratch, "-"], mode: "w") { pipe in
+                do { return try await write(pipe) } catch {
+                    // Otherwise tar would complain before the real error is shown.
+                    _ = try? FileBytes.write([UInt8](repeating: 0, count: 10240), to: pipe)
+                    throw error
+                }
+            }
             let entry = name == "." ? scratch : "\(scratch)/\(name)"
             guard codes.local == 0, codes.container != missingStatus else { return codes }
             var status = stat()
@@ -241,7 +256,9 @@ struct Copy: Verb {
             throw Failure("\(source) not found, or the container's user cannot open its directory", status: .notFound)
         }
         guard codes.container == 0 else {
-            throw Failure("the copy failed in the container (exit code \(codes.container))")
+            let advice: String =
+                "It runs as the container's user. For root's files: \(Remedy("exec", "--user", "root"))"
+            throw Failure("the copy failed in the container (exit code \(codes.container))", notes: [advice])
         }
         guard codes.local == 0 else { throw Failure("the copy failed on this machine (exit code \(codes.local))") }
     }

@@ -11,10 +11,9 @@ import StellarTransfer
 /// by the kernel.
 struct ContainerRoot: Sendable {
     /// As in path_resolution(7).
-    private static let maximumLinks: Int = 40
+    static let maximumLinks: Int = 40
 
     private let root: OpenDirectory
-    private let workingDirectory: String
     /// The container's user, with the IDs that it has on the node.
     let owner: (uid: uid_t, gid: gid_t)
     /// The file systems of `/proc` and `/sys`, in which the daemon may have more rights than the container.
@@ -34,7 +33,6 @@ struct ContainerRoot: Sendable {
             try JSONDecoder().decode(OCISpecification.self, from: Data(container.specification.value))
         let offset: UInt32 = specification.linux.uidMappings?.first?.hostID ?? 0
         self.root = root
-        workingDirectory = specification.process.cwd
         owner = (specification.process.user.uid &+ offset, specification.process.user.gid &+ offset)
         let mounts: [dev_t] = ["proc", "sys"].compactMap { root.status(of: Array($0.utf8))?.st_dev }
         kernelFileSystems = Set(mounts.filter { $0 != root.status()?.st_dev })
@@ -52,7 +50,7 @@ struct ContainerRoot: Sendable {
         func reversedNames(_ path: [UInt8]) -> [[UInt8]] {
             path.split(separator: UInt8(ascii: "/")).reversed().map(Array.init)
         }
-        var pending: [[UInt8]] = reversedNames(Array((path.isAbsolutePath ? path : "\(workingDirectory)/\(path)").utf8))
+        var pending: [[UInt8]] = reversedNames(Array(path.utf8))
         var (opened, links): ([OpenDirectory], Int) = ([], 0)
         while let name = pending.popLast() {
             let parent: OpenDirectory = opened.last ?? root

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import StellarAPI
 import StellarCore
 import StellarPeers
@@ -84,13 +85,20 @@ extension ContainerRoot {
         return TreePacker(name, in: parent, for: .tar, excluding: kernelFileSystems)
     }
 
-    /// As with cp(1), the files go into a directory that exists, and otherwise get the path's last name.
-    fileprivate func unpacker(for name: SeedManifest.Path, to path: String) throws -> TreeUnpacker {
+    /// As with cp(1), the files go into a directory that exists, and otherwise get the path's last name or its link's target.
+    fileprivate func unpacker(for name: SeedManifest.Path, to path: String, links: Int = 0) throws -> TreeUnpacker {
         if let target = directory(at: path) { return TreeUnpacker(as: name, in: target, owner: owner) }
-        let above: String = (path.isAbsolutePath ? "/" : "./") + path.pathParts.dropLast().joined(separator: "/")
-        guard let last = path.pathParts.last, last != ".", last != "..", let parent = directory(at: above) else {
-            throw StellarError(.notFound, "the container has no directory \(quoted(above))".withoutRemedies)
+        let above: String = "/" + path.pathParts.dropLast().joined(separator: "/")
+        guard let last = path.pathParts.last, last != ".", last != "..", links <= Self.maximumLinks,
+            let parent = directory(at: above)
+        else { throw StellarError(.notFound, "the container has no directory \(quoted(above))".withoutRemedies) }
+        guard let target = String(decoding: parent.linkTarget(of: Array(last.utf8)), as: UTF8.self).nonEmpty else {
+            // A log file may be a link to /dev/null, which must stay a device.
+            if links > 0, let status = parent.status(of: Array(last.utf8)), status.st_mode & S_IFMT != S_IFREG {
+                throw StellarError(.failedPrecondition, "the destination is not a link to a file")
+            }
+            return TreeUnpacker(as: Array(last.utf8), in: parent, owner: owner)
         }
-        return TreeUnpacker(as: Array(last.utf8), in: parent, owner: owner)
+        return try unpacker(for: name, to: target.isAbsolutePath ? target : "\(above)/\(target)", links: links + 1)
     }
 }
