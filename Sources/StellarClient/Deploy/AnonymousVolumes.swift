@@ -40,5 +40,10 @@ extension Deployment {
             )
         }
         if let failure = failures.first { throw failure.error }
+        await progress(
+            .message(
+                "The old version has stopped. If this deploy fails, return to it with: \(Remedy("rollback", name))"
+            )
+        )
     }
 }

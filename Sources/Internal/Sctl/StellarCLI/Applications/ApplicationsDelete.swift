@@ -72,7 +72,7 @@ struct ApplicationsDelete: AppVerb {
         for (app, exists, _) in found {
             if exists { try await removals.run { try await client.delete(app, progress: $0) } }
             let data = try await AppData(of: app, with: client)
-            if let left = try await client.deleteVolumes(data.volumes).first { throw left.error }
+            try await delete(data.volumes, of: app, with: client)
             // If a volume stays, so do its passwords.
             _ = try await client.concurrently(data.secrets) {
                 try await client.deleteSecret($0, allowingGeneratedSecret: true)
@@ -84,6 +84,20 @@ struct ApplicationsDelete: AppVerb {
             )
         }
         try removals.finish()
+    }
+
+    /// Moves volumes to the trash. If any is left, the error says what has happened to the others.
+    private func delete(_ volumes: [String], of app: String, with client: ClusterClient) async throws {
+        let left: [(volume: String, error: StellarError)] = try await client.deleteVolumes(volumes)
+        guard let first = left.first else { return }
+        var failure: Failure = Failure(first.error, endpoint: try? globals.endpoint())
+        if left.count < Set(volumes).count {
+            failure.notes.append(
+                "The other volumes are in the trash. To get them back: \(Remedy("volumes", "undelete", app)). "
+                    + "To see those that are left: \(Remedy("volumes", "list", app))"
+            )
+        }
+        throw failure
     }
 
     /// As in Compose, named volumes stay.
@@ -108,7 +122,7 @@ struct ApplicationsDelete: AppVerb {
         try resolver.confirm("Remove", subjects, yes: yes)
         for (name, volumes) in found {
             try await follow(progress.progress) { try await client.delete(name, progress: $0) }
-            if let left = try await client.deleteVolumes(volumes.map(\.description)).first { throw left.error }
+            try await delete(volumes.map(\.description), of: ApplicationName.app(of: name), with: client)
             report(name, "deleted")
             for volume in volumes { console.note(VolumesDelete.undoHint("\(volume)")) }
         }
