@@ -212,21 +212,25 @@ extension ContainerRuntime {
         root: [ContainerdMount]
     ) async throws -> [StellarCore.Mount] {
         let service = specification.service
-        guard !service.volumes.isEmpty, let mounter = volumeMounter,
-            let replica = specification.volumeOwner ?? ContainerID(specification.id)
+        guard !(service.volumes + specification.scratchVolumes).isEmpty, let mounter = volumeMounter,
+            let id = ContainerID(specification.id)
         else { return [] }
+        let replica: ContainerID = specification.volumeOwner ?? id
         let others = try await containers(filters: []).filter {
             $0.id != specification.id && ContainerID($0.id)?.app == replica.app
         }
         return try await blocking {
             try self.specified(specification) { () throws(StellarError) in
-                try mounter.mounts(
-                    of: service,
-                    replica: replica,
-                    root: LayeredRoot(mounts: root),
+                let files: LayeredRoot? = LayeredRoot(mounts: root)
+                let scratch: [StellarCore.Mount] = try mounter.scratchMounts(
+                    of: specification.scratchVolumes,
+                    for: id,
+                    root: files,
                     owner: user,
-                    others: others
+                    isMapped: service.userNamespace == .auto
                 )
+                return try mounter.mounts(of: service, replica: replica, root: files, owner: user, others: others)
+                    + scratch
             }
         }
     }

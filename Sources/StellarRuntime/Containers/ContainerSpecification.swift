@@ -28,6 +28,8 @@ public struct ContainerSpecification: Sendable, Hashable {
     public var resolvConf: String?
     /// The replica whose volumes the container mounts, if that is not the container itself.
     package var volumeOwner: ContainerID?
+    /// Volumes besides the service's, whose files last only as long as the container.
+    package var scratchVolumes: [Volume] = []
     /// Whether `CAP_NET_RAW` is a default capability. That is safe only on a network that drops forged packets.
     package var allowsRawSockets = false
     /// The files that are written for the container and mounted into it.

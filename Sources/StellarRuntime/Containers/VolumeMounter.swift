@@ -14,4 +14,13 @@ package protocol VolumeMounter: Sendable {
         owner: ImageUser,
         others: [ContainerInfo]
     ) throws(StellarError) -> [StellarCore.Mount]
+
+    /// Gives one container a new directory for each volume, with the image's files, and returns their mounts. Blocking.
+    func scratchMounts(
+        of volumes: [Volume],
+        for container: ContainerID,
+        root: LayeredRoot?,
+        owner: ImageUser,
+        isMapped: Bool
+    ) throws(StellarError) -> [StellarCore.Mount]
 }

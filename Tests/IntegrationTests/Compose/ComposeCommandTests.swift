@@ -66,14 +66,18 @@ struct ComposeCommandTests {
 
     @Test func cpNeedsNeitherAProcessNorTar() async throws {
         let services = """
-              web: {<<: *base, command: busybox sh -c 'test ! -e /data/broken && exec sleep 9999', volumes: ['data:/data'], restart: always}
+              web: {<<: *base, command: busybox sh -c 'test ! -e /data/broken && exec sleep 9999', volumes: ['data:/data'], restart: always, working_dir: /tmp}
             """
         try await Self.withProject(services) { _, run in
             try await run(
                 """
                 sctl up -d; mkdir -p tree/in; echo one >tree/in/file; ln -s in/file tree/link
+                sctl exec web sh -c 'echo old >/real; ln -s real /alias'; sctl cp tree/in/file web:alias; holds web /real one
+                sctl exec web ln -s /dev/null /sink; says 'not a link to a file' cp tree/in/file web:/sink
                 sctl exec web sh -c 'ln -s /data /way; rm /bin/sh'
                 sctl cp tree web:/way; holds web /data/tree/link one
+                echo two >new; sctl cp new web:data/tree/link; holds web /data/tree/in/file two; echo two >tree/in/file
+                says 'not a link to a file' cp new web:/sink; sctl exec web test -c /dev/null
                 sctl cp web:/way/tree back; diff -r --no-dereference tree back
                 if sctl cp web:/missing none || sctl cp web:/proc/1/environ none || test -e none; then exit 1; fi
                 sctl exec web touch /data/broken; sctl restart web || true
@@ -105,6 +109,9 @@ struct ComposeCommandTests {
                 test $(sctl run --build web sh -c 'echo $V') = two
                 holds web /conf/file first; test $(sctl exec web sh -c 'echo $V') = one
                 sctl down --yes; test $(sctl run web cat /data/key) = first; test "$(sctl run tool)" = db
+                test $(sctl run -w /new web pwd) = /new
+                sed -i '/reader/s/profiles: .tools./scale: 0/' compose.yaml; sctl up -d --allow privileges
+                test $(sctl run reader cat /data/key) = first
                 """#
             )
         }
@@ -120,9 +127,40 @@ struct ComposeCommandTests {
             try await run(
                 """
                 sctl run --allow privileges root sh -c 'echo key >/data/key'; test $(sctl run web cat /data/key) = key
-                unset STELLAR_ADDR; says 'contains data of a privileged service' run web cat /data/key
+                admin=$STELLAR_ADDR; unset STELLAR_ADDR; says 'contains data of a privileged service' run web cat /data/key
+                sed -i '/^  web:/s/, volumes: [^}]*//' compose.yaml; sctl up -d
+                test $(STELLAR_ADDR=$admin sctl run --allow privileges root cat /data/key) = key
                 """
             )
+        }
+    }
+
+    /// The outer mount hides the image's files, as a project's directory hides `node_modules`.
+    @Test func runHasItsOwnAnonymousVolumes() async throws {
+        let services = """
+              web: {<<: *base, command: /bin/busybox sleep 9999, volumes: [/bin, /data/cache, 'data:/data']}
+            """
+        try await Self.withProject(services) { node, run in
+            try await run(
+                """
+                sctl run web touch /bin/first /data/cache/first /data/kept; sctl up -d
+                sctl exec web sh -c 'test -e /data/kept -a ! -e /bin/first -a ! -e /data/cache/first; echo $? >/data/cache/live'
+                sctl run web sh -c 'test ! -e /data/cache/live && rm /bin/cat'; sctl run --build web rm /bin/cat
+                holds web /data/cache/live 0
+                """
+            )
+            try await expectEqual(ChildProcess.check("find", [node.dataDirectory, "-path", "*/.staging/run-*"]), "")
+        }
+    }
+
+    @Test func aNodeReachesItsPublishedPortWithoutAnARPEntry() async throws {
+        let services = """
+              web: {<<: *base, command: sh -c 'echo up >/tmp/page; exec httpd -f -h /tmp', ports: ['8080:80'], healthcheck: {test: 'true'}}
+            """
+        try await Self.withProject(services) { node, run in
+            try await run("sctl up -d; curl -fsS --retry 30 --retry-all-errors --retry-delay 1 localhost:8080/page")
+            try await ChildProcess.check(node.wrapper[0], node.wrapper.dropFirst() + ["ip", "neigh", "flush", "all"])
+            try await run("test $(get page) = up")
         }
     }
 

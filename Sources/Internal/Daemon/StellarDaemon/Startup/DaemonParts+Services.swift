@@ -9,6 +9,7 @@ import StellarPlanning
 import StellarProxy
 import StellarRPC
 import StellarState
+import StellarVolumes
 
 /// The gRPC services of the API.
 extension DaemonParts {
@@ -185,7 +186,11 @@ extension DaemonParts {
             },
             prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
             make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },
-            remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
+            remove: { [reconciler = runtime.reconciler, folders = VolumeFolders(directory: context.volumesDirectory)] in
+                await reconciler.remove(temporary: $0)
+                // The next start of the daemon tries again.
+                try? await folders.removeScratch(of: $0)
+            },
             address: { [addresses = runtime.reconciler.addresses, own = operations.own.id] in
                 await addresses.address(of: $0.description, node: own)
             },

@@ -107,10 +107,12 @@ package actor VolumeKeeper {
     /// Runs `body`, which starts a container, only if this node has the primary of every volume in `volumes`. Creates new
     /// volumes first. The volumes' statuses cannot change while `body` runs.
     ///
+    /// - Parameter undeployed: The container's service, if that comes from `requester` and not from the app.
     /// - Throws: ``VolumeUnavailable``, or `StellarError` if the app may not use a volume.
     package func using<Result: Sendable>(
         _ volumes: [VolumeID],
         starting service: Service? = nil,
+        forUndeployed undeployed: Service? = nil,
         by requester: Requester,
         _ body: @Sendable () async throws -> Result
     ) async throws -> Result {
@@ -127,10 +129,11 @@ package actor VolumeKeeper {
                 if !hasSynced { try await checkConfirmed(status) }
                 // An app deployed without the admin role must not mount an admin-only volume. Check again here, because the
                 // node that accepted the deploy may not have known that the volume is admin-only.
-                if cache.current.apps[app]?.isRestricted == true {
+                if undeployed == nil, cache.current.apps[app]?.isRestricted == true {
                     try status.checkAccess(by: .restricted)
                 }
                 try status.checkAccess(by: requester)
+                if let undeployed, policy.needsAdmin(containerOf: undeployed) { try await protect(&status, &local) }
                 if status.awaitsDump, cache.current.apps[app]?.restore == nil {
                     // The operator has chosen to use the volume as it is.
                     status.awaitsDump = false
@@ -247,17 +250,18 @@ package actor VolumeKeeper {
         }
     }
 
-    /// Makes the volumes of a privileged service admin-only before it runs without a deploy, which would have done that.
-    package func protect(_ volumes: [VolumeID], for service: Service, by requester: Requester) async throws {
-        guard let app = volumes.first?.app, policy.needsAdmin(containerOf: service) else { return }
-        try await using(volumes, by: requester) {}
-        try await changing(app) { local in
-            for volume in volumes {
-                guard var status = local.primary(volume), !status.needsAdmin else { continue }
-                status.needsAdmin = true
-                try await write(status, &local)
-            }
+    /// Makes a volume that only a privileged service uses admin-only, as a deploy of that service would.
+    private func protect(_ status: inout VolumeStatus, _ local: inout LocalVolumes) async throws {
+        let desired: DesiredApp? = cache.current.apps[status.volume.app]
+        guard desired?.specs.contains(where: { !$0.services(using: status.volume).isEmpty }) == true else {
+            status.needsAdmin = true
+            return try await write(status, &local)
         }
+        guard desired?.isRestricted == true else { return }
+        throw StellarError(
+            .aborted,
+            "a login without the admin role has just deployed a service with volume \(status.volume)"
+        )
     }
 
     func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {

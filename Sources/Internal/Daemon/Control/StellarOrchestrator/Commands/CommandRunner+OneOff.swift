@@ -52,7 +52,7 @@ extension CommandRunner {
         func refusal(_ reason: String) -> AppError {
             AppError(
                 .failedPrecondition,
-                "\(reason). Deploy the whole app with it first: \(Remedy("up", "-d")), and --profile NAME if it has a profile"
+                "\(reason). Deploy the app with it first. To keep it from running then, give it \"scale: 0\" in place of a profile: \(Remedy("up", "-d"))"
             )
         }
         let needsAdmin: (Service) -> Bool = context.policy.needsAdmin(containerOf:)

@@ -160,6 +160,10 @@ package struct ContainerdBackend: RuntimeBackend {
         // No process starts on the bridge before the firewall has tied its port to its addresses.
         specification.allowsRawSockets = service.networkMode != .host
         specification.volumeOwner = slot.volumeOwner
+        if ReplicaCommands.isSeparate(slot.id) {
+            specification.scratchVolumes = service.volumes.filter(\.isOfImage)
+            specification.service.volumes.removeAll(where: \.isOfImage)
+        }
         for (index, file) in slot.service.files.enumerated() {
             let tree = try await store.content(of: file, app: slot.id.app, clock: clock)
             specification.files.append(ContainerFile(file, tree: tree, path: "\(files.copies)/\(index)"))

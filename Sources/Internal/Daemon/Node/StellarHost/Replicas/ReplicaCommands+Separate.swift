@@ -35,7 +35,7 @@ extension ReplicaCommands {
             } else {
                 try container(of: start, by: requester)
             }
-        guard let container, container.node == cluster.own.id else {
+        guard let container = container?.working(in: start.workdir), container.node == cluster.own.id else {
             start.node = container?.node ?? start.node
             return try await cluster.relay(
                 StellarMethods.Replicas.exec,
@@ -53,12 +53,10 @@ extension ReplicaCommands {
             try await sendingNotices(to: responses) { [slot = container.slot] note in
                 try await temporary.prepare(slot) { note("pulling \(slot.service.image)") }
             }
-            if start.hasUndeployed {
-                try await volumes.protect(container.volumes, for: container.slot.service, by: requester)
-            }
-            try await volumes.using(container.volumes, by: requester) { [isUndeployed = start.hasUndeployed] in
+            let undeployed: Service? = start.hasUndeployed ? container.slot.service : nil
+            try await volumes.using(container.volumes, forUndeployed: undeployed, by: requester) {
                 // A restore may have begun during the backup or the pull.
-                if isUndeployed, let hold = search.cache.current.apps[id.app]?.restore {
+                if undeployed != nil, let hold = search.cache.current.apps[id.app]?.restore {
                     throw StellarError(.failedPrecondition, hold.explanation)
                 }
                 try await temporary.make(container.slot)
@@ -95,13 +93,13 @@ extension ReplicaCommands {
         by requester: Requester
     ) async throws -> ContainerID? {
         let service = container.slot.service
-        let written = service.volumes.filter { !$0.readOnly }
+        let written = service.volumes.filter { !$0.readOnly && !$0.isOfImage }
         guard start.command.isEmpty, !written.isEmpty || !service.writableFolders.isEmpty,
             let replica = container.slot.volumeOwner
         else { return nil }
         let isShared = written.contains { $0.scope != .replica }
         // The keeper's lock keeps the service's other replicas from starting meanwhile.
-        try await volumes.using(container.volumes, by: requester) {
+        try await volumes.using(container.volumes, forUndeployed: start.hasUndeployed ? service : nil, by: requester) {
             try await reservations.reserve(replica, wholeService: isShared) {
                 try await runtime.containers(filters: []).filter(\.hasProcess).compactMap { ContainerID($0.id) }
             }
@@ -145,7 +143,15 @@ extension ReplicaCommands {
         var slot: Slot
         var node: String
 
-        var volumes: [VolumeID] { slot.volumeOwner.map(slot.service.volumeIDs(of:)) ?? [] }
+        /// The volumes that it shares with the replica. It gets new ones for those that are named like an image's.
+        var volumes: [VolumeID] { (slot.volumeOwner.map(slot.service.volumeIDs(of:)) ?? []).filter { !$0.isOfImage } }
+
+        /// The runtime creates only the directory in which the container's own process starts.
+        func working(in directory: String) -> Separate {
+            var changed: Separate = self
+            if directory.isAbsolutePath { changed.slot.service.process.workdir = directory }
+            return changed
+        }
     }
 
     private func container(of start: ReplicaExecStart, by requester: Requester) throws -> Separate {
@@ -196,8 +202,9 @@ extension ReplicaCommands {
         guard let service = spec(of: start.name) else { throw StellarError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
         try requester.checkAccess(to: App(name: replica.app, services: [service]))
-        let slot: Slot = try Self.temporary(like: Slot(id: replica, service: service))
-        let home = slot.service.volumeIDs(of: replica).lazy.compactMap { desired.volumes.primary(of: $0)?.node }.first
+        let slot: Slot = try Self.temporary(like: Slot(id: replica, service: service), in: desired.app)
+        let home = Separate(slot: slot, node: "").volumes.lazy.compactMap { desired.volumes.primary(of: $0)?.node }
+            .first
         if let node = start.node.nonEmpty ?? home ?? found?.node { return Separate(slot: slot, node: node) }
         let allowed = await cluster.nodes().filter {
             $0.isAvailable && desired.mayRun(slot.service, on: Node(id: $0.id, labels: $0.labels))
@@ -221,13 +228,17 @@ extension ReplicaCommands {
         let replica: Slot = try await sendingNotices(to: responses) {
             try await temporary.admit(start.undeployed, requester, $0)
         }
-        return Separate(slot: try Self.temporary(like: replica), node: cluster.own.id)
+        return Separate(slot: try Self.temporary(like: replica, in: start.undeployed.decodedSpec), node: cluster.own.id)
     }
 
-    private static func temporary(like replica: Slot) throws -> Slot {
+    private static func temporary(like replica: Slot, in app: App?) throws -> Slot {
         var service: Service = replica.service
-        // The image's own volumes stay with the replica, so that the command starts with the image's files there.
-        service.volumes.removeAll(where: \.isOfImage)
+        // As on Docker, anonymous volumes stay with the replica, like those of the image.
+        let anonymous: Set<String> = service.isGlobal ? [] : app?.unscopedVolumes ?? []
+        for (index, volume) in service.volumes.enumerated()
+        where volume.scope == .replica && anonymous.contains(volume.name) {
+            service.volumes[index].name = "_\(volume.name)"
+        }
         service.ports = []
         service.healthCheck = nil
         service.hasInit = false

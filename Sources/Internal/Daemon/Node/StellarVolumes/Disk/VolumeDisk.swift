@@ -100,7 +100,8 @@ struct VolumeDisk: Sendable {
 
     private var hasStagedData: Bool {
         ((try? Disk.names(in: folders.staging)) ?? []).contains {
-            (try? Disk.names(in: "\(folders.staging)/\($0)"))?.isEmpty == false
+            !$0.hasPrefix(VolumeFolders.scratchPrefix)
+                && (try? Disk.names(in: "\(folders.staging)/\($0)"))?.isEmpty == false
         }
     }
 

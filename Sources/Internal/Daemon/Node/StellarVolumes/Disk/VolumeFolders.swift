@@ -13,6 +13,7 @@ import StellarSystem
 ///     VOLUME/replaced/TIME/     the files that a deploy overwrote or deleted in a conflict
 ///     VOLUME/incoming-TOKEN/    staged data, while rsync links its files to those of data/
 ///     .staging/TOKEN/VOLUME/    a volume that is being received, restored or filled
+///     .staging/run-CONTAINER/   the anonymous volumes of `sctl run`
 ///     .trash/ITEM/              a volume that was replaced, moved away or deleted
 package struct VolumeFolders: Sendable {
     package let directory: String
