@@ -155,12 +155,11 @@ struct ComposeCommandTests {
 
     @Test func aNodeReachesItsPublishedPortWithoutAnARPEntry() async throws {
         let services = """
-              web: {<<: *base, command: sh -c 'echo up >/tmp/page; exec httpd -f -h /tmp', ports: ['8080:80'], healthcheck: {test: 'true'}}
+              web: {<<: *base, command: sh -c 'echo up >/tmp/page; exec httpd -f -h /tmp', ports: ['8080:80'], healthcheck: {test: 'true', interval: 2s}}
             """
-        try await Self.withProject(services) { node, run in
-            try await run("sctl up -d; curl -fsS --retry 30 --retry-all-errors --retry-delay 1 localhost:8080/page")
-            try await ChildProcess.check(node.wrapper[0], node.wrapper.dropFirst() + ["ip", "neigh", "flush", "all"])
-            try await run("test $(get page) = up")
+        try await Self.withProject(services) { _, run in
+            // The daemon's own connections renew the entry now and then, so one request could pass by chance.
+            try await run("sctl up -d; for _ in 1 2 3 4 5; do sleep 1; ip neigh flush all; test $(get page) = up; done")
         }
     }
 
