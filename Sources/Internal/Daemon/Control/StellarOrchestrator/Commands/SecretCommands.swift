@@ -69,17 +69,25 @@ package struct SecretCommands: Sendable {
         allowsGenerated: Bool = false,
         by requester: Requester
     ) async throws {
-        try await change(app, by: requester) { secrets in
+        let stamp: StoreStamp? = try await context.withApp(app) {
+            var secrets: AppSecrets = try secrets(of: app, for: requester)
             let value: SecretValue? = secrets.value(of: name, version: secrets.versions[name])
             var random: RandomSource = context.random
             try secrets.moveToTrash(name, now: context.clock.unixSeconds, random: &random)
             // Volumes in the trash are no obstacle: the secret stays there as long as they do, and comes back with them.
-            guard !allowsGenerated, value?.isGenerated == true, let volume = volumes(of: app).first else { return }
+            guard !allowsGenerated, value?.isGenerated == true, let volume = volumes(of: app).first else {
+                return try await context.store.write(secrets.changes).map(\.stamp).max()
+            }
             let steps: Remedy =
                 context.cache.current.apps[app] == nil
                 ? Remedy("rm", "--volumes", app) : Remedy("volumes", "delete", volume)
             throw Self.refusal(of: "\(app).\(name)", for: "volume \(volume)", advice: "To remove that data: \(steps)")
         }
+        // Wait without the app's lock, so that the removals of many secrets wait together.
+        guard let stamp else { return }
+        let behind: [String] = await context.store.waitConverged(stamp, within: .seconds(3))
+            .filter { $0.state == .behind }.map(\.node)
+        if !behind.isEmpty { await context.store.sync(with: behind) }
     }
 
     /// Permanently deletes a secret that no service uses, and its values in the trash.
@@ -184,15 +192,19 @@ package struct SecretCommands: Sendable {
         }
     }
 
+    private func secrets(of app: String, for requester: Requester) throws -> AppSecrets {
+        try requester.checkAccess(to: App(name: app))
+        try requester.checkAccess(toExisting: context.cache.current.apps[app])
+        return secrets(of: app)
+    }
+
     private func change<Result: Sendable>(
         _ app: String,
         by requester: Requester,
         _ body: @escaping @Sendable (inout AppSecrets) throws -> Result
     ) async throws -> Result {
         try await context.withApp(app) {
-            try requester.checkAccess(to: App(name: app))
-            try requester.checkAccess(toExisting: context.cache.current.apps[app])
-            var secrets = secrets(of: app)
+            var secrets: AppSecrets = try secrets(of: app, for: requester)
             let result = try body(&secrets)
             try await context.store.writeAndReplicate(secrets.changes)
             return result
